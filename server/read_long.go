@@ -69,10 +69,7 @@ func (c *conn) startRead(v store.View, rd read) {
 // answerLongRead answers a read of any kind, and blocks while the client does not read its responses. If
 // the end of ctx aborts a search, the request ends without its last response.
 func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
-	v := sight.New(ctx, all, rd.who.User())
-	if rd.glob != nil {
-		v = v.EndingIf(func() bool { return c.isUnwanted(rd.index) })
-	}
+	v := sight.New(ctx, all, rd.who.User()).EndingIf(func() bool { return c.isUnwanted(rd.index) })
 	last := reply{flags: done, err: rd.checkRights(v)}
 	switch {
 	case last.err != nil:
@@ -93,13 +90,13 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	c.awaitFinish(rd.index, &last)
 }
 
-// isUnwanted reports whether request i was cancelled, or its client is known to have left. If the client
-// has only closed its sending half, that is unknown until a response cannot be written.
+// isUnwanted reports whether request i was cancelled, or its client has left. A client that has closed
+// only its sending half still wants its responses.
 func (c *conn) isUnwanted(i int32) bool {
 	c.mu.Lock()
 	isCancelled := c.requests.all[i].silent
 	c.mu.Unlock()
-	return isCancelled || c.pc.Err() != nil
+	return isCancelled || c.pc.Probe() != nil
 }
 
 // streamDir answers a GETDIR in the form of 2011, with one response for each name.
@@ -161,7 +158,7 @@ type page struct {
 // nil.
 func (p *page) hasNoFiles() bool { return p != nil && !p.files }
 
-// isQuick reports whether a page without files takes only a few microseconds.
+// isQuick reports whether a page without files takes a time that does not grow with the data.
 func (p *page) isQuick(v store.View, user *rights.User) bool {
 	return v.KnowsLastChange(p.search.Glob.Dir()) && (!p.count || sight.New(context.Background(), v, user).CountsQuickly(p.search))
 }

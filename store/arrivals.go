@@ -87,33 +87,41 @@ const (
 // inArrivals calls fn with the files directly in dir, sorted by revision. The list has all such files of
 // the view, but may also have entries that are outdated or newer than the view.
 func (v View) inArrivals(dir string, fn func(files []arrival)) {
-	if dir == SessDir { // not cached, since the history lacks the renewals of sessions
-		fn(v.sortArrivals(dir).files)
-		return
-	}
 	c := &v.pages.arrivals
-	a := c.find(dir)
-	if a == nil {
-		fresh := v.sortArrivals(dir)
-		fn(fresh.files)
-		if len(fresh.files) > fewFiles {
-			c.put(dir, &lockedArrivals{arrivals: *fresh})
-		}
+	cached := c.find(dir)
+	if cached != nil && cached.visit(v, dir, fn) {
 		return
 	}
+	fresh := v.sortArrivals(dir)
+	if v.hasEnded() {
+		return
+	}
+	fn(fresh.files)
+	// The sessions are not cached, since the history lacks their renewals.
+	if cached == nil && len(fresh.files) > fewFiles && dir != SessDir {
+		c.put(dir, &lockedArrivals{arrivals: *fresh})
+	}
+}
 
+// visit brings the cached files of dir up to date with v, and calls fn with them. It returns false, and
+// does neither, if the view is too old for them.
+func (a *lockedArrivals) visit(v View, dir string, fn func(files []arrival)) bool {
 	a.Lock()
 	defer a.Unlock()
-	if v.at < a.since || !a.follow(v, dir) {
-		fresh := v.sortArrivals(dir)
-		if len(fresh.files) <= fewFiles || v.at < a.since {
+	if v.at < a.since {
+		return false
+	}
+	if !a.follow(v, dir) {
+		fresh := v.withoutEnding().sortArrivals(dir)
+		if len(fresh.files) <= fewFiles {
 			fn(fresh.files)
-			return
+			return true
 		}
 		a.arrivals = *fresh
 	}
 	a.dropGone(v)
 	fn(a.files)
+	return true
 }
 
 // sortArrivals reads the files directly in dir, and sorts them by revision.

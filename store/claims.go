@@ -11,7 +11,7 @@ import (
 // This file decides how much room a mutation needs, and how much it may take. Only the node that
 // accepts a write asks, so releases can differ in these rules.
 //
-// Ordinary files stop at the limit. Sessions and notes (see ctl.Described) may go on into a reserve,
+// Ordinary files stop at the limit. Sessions and notes (see ctl.Described) may also use a reserve,
 // because programs need them to restart, and to leave a service directory. Each purpose reaches further
 // than the one before it, so a flood for one purpose leaves room for the next ones. The reserve begins
 // where the ordinary files end: it is also there if these exceed a limit that was lowered. Locks may use

@@ -47,7 +47,7 @@ func (v View) countEntries(dir string) int {
 		return n
 	}
 	count := func() int {
-		v.eachDifference(entries, isLivingKind, func(_ string, delta int) bool { n -= delta; return true })
+		v.eachDifference(entries, isLivingKind, func(_ string, delta int) { n -= delta })
 		return n
 	}
 	if v.differsLittle(entries) {
@@ -62,6 +62,9 @@ func (v View) entryFromNewest(dir string, i int) (path string, ok bool) {
 	level, first, n := v.st.tree.entryRange(dir)
 	newest := View{st: v.st, at: v.st.applied}
 	for _, changed := range v.laterEntries(dir) {
+		if v.hasEnded() {
+			return "", false
+		}
 		// i is now a position among the newest entries before changed, followed by the view's entries.
 		at := level.CountBefore(changed).Living - first
 		if at > i {
@@ -91,10 +94,7 @@ func (v View) laterEntries(dir string) (paths []string) {
 	if v.isNewest() {
 		return nil
 	}
-	v.eachDifference(entriesRegion(dir), isLivingKind, func(path string, _ int) bool {
-		paths = append(paths, path)
-		return true
-	})
+	v.eachDifference(entriesRegion(dir), isLivingKind, func(path string, _ int) { paths = append(paths, path) })
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
@@ -113,7 +113,7 @@ func (v View) Count(s Search) int {
 	}
 	files, isWhole := s.wholeRegion()
 	if isWhole && v.differsLittle(files) {
-		return v.countFromNewest(files, s.hasEnded)
+		return v.countFromNewest(files)
 	}
 
 	key := pageKey{rev: v.st.hist.lastChange(v.at), text: s.Glob.String() + "\x00" + s.To, filter: s.Filter.key()}
@@ -123,19 +123,19 @@ func (v View) Count(s Search) int {
 	case !isWhole:
 		n = v.pages.countPaths(v.matchListing(s))
 	case v.laterChanges() <= v.st.tree.countIn(files).Files:
-		n = v.countFromNewest(files, s.hasEnded)
+		n = v.countFromNewest(files)
 	default:
 		// The differences can far outnumber the files, as in a queue. The count of an earlier revision
 		// is then quicker to update.
-		n = v.pages.countWith(v.matchListing(s), func() int { return v.countFromNewest(files, s.hasEnded) })
+		n = v.pages.countWith(v.matchListing(s), func() int { return v.countFromNewest(files) })
 	}
-	if !s.hasEnded() {
+	if !s.Filter.ended() && !v.hasEnded() {
 		v.pages.counts.put(rangeCount{key, s.From, n})
 	}
 	return n
 }
 
-// CountsQuickly reports whether Count(s) takes only a few microseconds.
+// CountsQuickly reports whether Count(s) takes a time that does not grow with the data.
 func (v View) CountsQuickly(s Search) bool {
 	if s.Owner != "" || s.Enter != nil {
 		return false
@@ -180,11 +180,10 @@ func (s *Search) wholeRegion() (files region, ok bool) {
 	return region{}, false
 }
 
-// countFromNewest returns the number of files in a region. Once ended returns true, it stops, and its result
-// means nothing.
-func (v View) countFromNewest(files region, ended func() bool) int {
+// countFromNewest returns the number of files in a region.
+func (v View) countFromNewest(files region) int {
 	n := v.st.tree.countIn(files).Files
-	v.eachDifference(files, isFileKind, func(_ string, delta int) bool { n -= delta; return !ended() })
+	v.eachDifference(files, isFileKind, func(_ string, delta int) { n -= delta })
 	return n
 }
 

@@ -14,7 +14,7 @@ func TestMarksAreNotCopiedEachTime(t *testing.T) {
 	setAll(t, s, "/d/%05d", 20_000)
 	rev := deleteDir(t, s, "/d")
 	allocs := testing.AllocsPerRun(1, func() {
-		n, _ := View{s.now.Load(), rev - 1, new(listingCache)}.Stat("/d")
+		n, _ := View{st: s.now.Load(), at: rev - 1, pages: new(listingCache)}.Stat("/d")
 		assert.Equal(t, 20_000, n)
 	})
 	assert.T(t, allocs < 50, allocs)
@@ -85,8 +85,8 @@ func TestCountsOfPagesAreLinear(t *testing.T) {
 func TestEndedSearchStops(t *testing.T) {
 	s, passed := storeOfFormat(t, Config{}, 1), 0
 	setAll(t, s, "/d/%04d", 1000)
-	search := Search{Glob: mustGlob(t, "/d/*7"), Pass: func() { passed++ }, Ended: func() bool { return passed >= 10 }}
-	s.View().Count(search)
+	search := Search{Glob: mustGlob(t, "/d/*7"), Pass: func() { passed++ }}
+	s.View().EndingIf(func() bool { return passed >= 10 }).Count(search)
 	assert.Equal(t, 10, passed)
 	assert.Equal(t, 100, s.View().Count(Search{Glob: search.Glob}))
 }

@@ -62,28 +62,31 @@ func (v View) eachChangedLeaf(r region, yield func(btree.Leaf) bool) bool {
 func (v View) changedLeavesFit(r region, limit int) bool {
 	return limit > 0 && v.eachChangedLeaf(r, func(l btree.Leaf) bool {
 		limit -= l.Len()
-		return limit > 0
+		return limit > 0 && !v.hasEnded()
 	})
 }
 
-// differsLittle reports whether eachDifference takes only a few microseconds in a region.
+// differsLittle reports whether eachDifference takes at most fewChanges steps in a region.
 func (v View) differsLittle(r region) bool {
 	return v.laterChanges() <= fewChanges || v.changedLeavesFit(r, fewChanges)
 }
 
 // eachDifference calls fn for the paths of a region that have entered (+1) or left (-1) a set after the
 // view. The set is the paths whose kind satisfies is. A path can come several times. Its deltas add up to
-// 0 if it is in the set both in the view and in the newest tree, or in neither. The search stops if fn
-// returns false.
-func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path string, delta int) bool) {
+// 0 if it is in the set both in the view and in the newest tree, or in neither. The search stops if the
+// reader has given up.
+func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path string, delta int)) {
 	later, h := v.laterChanges(), &v.st.hist
 	if v.changedLeavesFit(r, later) {
 		v.eachChangedLeaf(r, func(l btree.Leaf) bool {
 			for i := range l.Len() {
+				if v.hasEnded() {
+					return false
+				}
 				e := l.Entry(i)
 				then := v.asOf(v.st.tree.versions.get(e.ID))
-				if delta := deltaOf(is(then.entryKind()), is(e.Kind)); delta != 0 && !fn(e.Key, delta) {
-					return false
+				if delta := deltaOf(is(then.entryKind()), is(e.Kind)); delta != 0 {
+					fn(e.Key, delta)
 				}
 			}
 			return true
@@ -91,11 +94,11 @@ func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path st
 		return
 	}
 
-	for i := h.next - int64(later); i < h.next; i++ {
+	for i := h.next - int64(later); i < h.next && !v.hasEnded(); i++ {
 		s := h.slot(i)
 		if delta := deltaOf(is(s.old.entryKind()), is(s.cur.entryKind())); delta != 0 {
-			if path := s.cur.record().path(); r.contains(path) && !fn(path, delta) {
-				return
+			if path := s.cur.record().path(); r.contains(path) {
+				fn(path, delta)
 			}
 		}
 	}

@@ -31,20 +31,8 @@ func TestOldViewOfQuietDirectoryListsNothing(t *testing.T) {
 	assert.Equal(t, 0, len(s.pages.recent))
 }
 
-// A count of a directory that was deleted since stops when its caller has given up.
-func TestEndedCountOfOldViewStops(t *testing.T) {
-	s, asked := storeOfFormat(t, Config{}, 1), 0
-	setAll(t, s, "/d/%04d", 2000)
-	v, err := s.At(deleteDir(t, s, "/d") - 1)
-	assert.Equal(t, nil, err)
-	search := Search{Glob: mustGlob(t, "/d/*"), Ended: func() bool { asked++; return true }}
-	v.Count(search)
-	assert.Equal(t, 3, asked) // once in the count, and once for each of the two caches
-	assert.Equal(t, 2000, v.Count(Search{Glob: search.Glob}))
-}
-
 // Of the counts of a queue at one old revision after another, only the first reads the later changes.
-// Search.Ended is called for each difference that a count reads.
+// The function of EndingIf is called for each difference that a count reads.
 func TestCountsOfSuccessiveOldViews(t *testing.T) {
 	s, asked := storeOfFormat(t, Config{}, 1), 0
 	first := commit(t, s, overwrite("/q/stays"))
@@ -55,13 +43,13 @@ func TestCountsOfSuccessiveOldViews(t *testing.T) {
 	}
 	setAll(t, s, "/q/waits-%02d", 20)
 
-	search := Search{Glob: mustGlob(t, "/q/*"), Ended: func() bool { asked++; return false }}
+	search := Search{Glob: mustGlob(t, "/q/*")}
 	for i := range 10 {
 		v, err := s.At(first + int64(i))
 		assert.Equal(t, nil, err)
 		asked = 0
-		assert.Equal(t, 1+i%2, v.Count(search), i)
-		assert.T(t, i == 0 || asked <= 2, i, asked)
+		assert.Equal(t, 1+i%2, v.EndingIf(func() bool { asked++; return false }).Count(search), i)
+		assert.T(t, i == 0 || asked < fewChanges/8, i, asked)
 	}
 }
 

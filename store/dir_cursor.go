@@ -8,12 +8,12 @@ import (
 )
 
 // eachLiving yields the files and directories of one directory whose paths begin with prefix, in
-// order, starting with the path from. It returns false if yield did.
+// order, starting with the path from. It returns false if yield did, or if the reader has given up.
 func (v View) eachLiving(prefix, from string, yield func(path string, f *version) bool) bool {
 	c := livingCursor{view: v, prefix: prefix, skips: v.isNewest()}
 	c.tree.Seek(v.st.tree.levelRoot(strings.Count(prefix, "/")), from)
 	for path, f := c.next(); path != ""; path, f = c.next() {
-		if f.isLiving() && !yield(path, f) {
+		if v.hasEnded() || f.isLiving() && !yield(path, f) {
 			return false
 		}
 	}

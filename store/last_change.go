@@ -146,7 +146,7 @@ func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) 
 
 const (
 	maxNotes   = 1024 // the most directories that changeNotes remembers
-	fewChanges = 512  // this many changes can be examined in a few microseconds
+	fewChanges = 512  // this many changes can be examined in well under a millisecond
 )
 
 // changeNotes caches the revision of the latest change in some directories, so that LastChange need not

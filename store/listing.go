@@ -98,6 +98,18 @@ func (f *Filter) selects(v View, path string) bool {
 	return f.Shows(path)
 }
 
+// passSelected returns a function that passes the selected paths on to yield. It returns false once the
+// caller has given up, since the filter's own reads of v may then have stopped early.
+func (f *Filter) passSelected(v View, yield func(path string) bool) func(string, *version) bool {
+	return func(path string, _ *version) bool {
+		if f == nil {
+			return yield(path)
+		}
+		shown := f.selects(v, path)
+		return !f.ended() && !v.hasEnded() && (!shown || yield(path))
+	}
+}
+
 func (f *Filter) key() any {
 	if f == nil {
 		return nil
@@ -155,10 +167,7 @@ func (v View) dirListing(dir string, f *Filter) listing {
 		key:    pageKey{rev: v.st.hist.lastChange(v.at), text: dir, filter: f.key()},
 		filter: f,
 		scan: func(from string, yield func(path string) bool) {
-			v.eachLiving(prefix, max(from, prefix), func(path string, _ *version) bool {
-				shown := f.selects(v, path)
-				return !f.ended() && (!shown || yield(path))
-			})
+			v.eachLiving(prefix, max(from, prefix), f.passSelected(v, yield))
 		},
 		pathFor: func(changed string) string {
 			if !strings.HasPrefix(changed, prefix) {
@@ -219,8 +228,7 @@ type listing struct {
 	view   View
 	key    pageKey
 	scan   func(from string, yield func(path string) bool)
-	filter *Filter     // may be nil
-	ended  func() bool // Search.Ended; may be nil
+	filter *Filter // may be nil
 
 	// pathFor takes the path of a file that was created or deleted. It returns the path that may
 	// therefore have entered or left the listing, or "" if there is none.
@@ -230,7 +238,7 @@ type listing struct {
 }
 
 // hasEnded reports whether the caller has given up.
-func (l *listing) hasEnded() bool { return l.filter.ended() || l.ended != nil && l.ended() }
+func (l *listing) hasEnded() bool { return l.filter.ended() || l.view.hasEnded() }
 
 // has reports whether the listing contains path in the view v. The path must be a result of pathFor.
 func (l *listing) has(v View, path string) bool {
@@ -344,7 +352,7 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 // false if the history lacks those changes, or if reading the listing again may be quicker.
 func (p *listingMarks) update(l listing) bool {
 	v := l.view
-	h, then := &v.st.hist, View{v.st, p.key.rev, v.pages}
+	h, then := &v.st.hist, View{v.st, p.key.rev, v.pages, v.ended}
 	from, to := h.firstSlotFrom(then.at+1), h.firstSlotFrom(v.at+1)
 	if then.at < max(1, h.floor) || to-from > int64(max(p.total, maxCorrected)) {
 		return false
@@ -352,6 +360,9 @@ func (p *listingMarks) update(l listing) bool {
 
 	var changed []string
 	for i := from; i < to; i++ {
+		if v.hasEnded() {
+			return false
+		}
 		s := h.slot(i)
 		if !s.event || s.cur.isFile() == s.old.isFile() {
 			continue

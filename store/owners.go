@@ -40,7 +40,7 @@ func (v View) searchOwned(s Search, fn func(*File) bool) {
 		if s.Pass != nil {
 			s.Pass()
 		}
-		if s.hasEnded() {
+		if s.Filter.ended() || v.hasEnded() {
 			return
 		}
 		if !s.selects(path) || !s.Filter.selects(v, path) {
@@ -136,7 +136,7 @@ func (c *ownerCache) lookUp(v View, dir, owner string) (files []arrival, ok bool
 		return nil, false
 	}
 	if x == nil || !x.follow(v, dir) {
-		x = v.indexOwners(dir)
+		x = v.withoutEnding().indexOwners(dir)
 		if c.byDir == nil {
 			c.byDir = make(map[string]*ownerIndex)
 		}

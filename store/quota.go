@@ -129,7 +129,7 @@ func (s *Store) readQuotas(st *state) {
 		had[a.file] = a
 	}
 
-	v := View{st, st.applied, &s.pages}
+	v := View{st: st, at: st.applied, pages: &s.pages}
 	var all []usage
 	v.Walk(compileGlob(QuotaDir+"/**"), func(file string, text []byte, _ int64) bool {
 		a, ok := had[file]

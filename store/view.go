@@ -13,12 +13,13 @@ type View struct {
 	st    *state
 	at    int64
 	pages *listingCache
+	ended *func() bool // see EndingIf; may be nil. It is a pointer, so that views stay comparable.
 }
 
 // View returns the newest applied state. It takes no lock.
 func (s *Store) View() View {
 	st := s.now.Load()
-	return View{st, st.applied, &s.pages}
+	return View{st: st, at: st.applied, pages: &s.pages}
 }
 
 // At returns the state as of rev. Errors: ErrTooLate below FirstKept and in a Gap, ErrFuture above
@@ -36,7 +37,23 @@ func (s *Store) At(rev int64) (View, error) {
 	if err := st.hist.checkNoGap(rev); err != nil {
 		return View{}, err
 	}
-	return View{st, rev, &s.pages}, nil
+	return View{st: st, at: rev, pages: &s.pages}, nil
+}
+
+// EndingIf returns a view whose searches, listings and counts stop once ended returns true. Their results
+// then mean nothing, and are not cached. They call ended at each step, and it must not return to false.
+func (v View) EndingIf(ended func() bool) View {
+	v.ended = &ended
+	return v
+}
+
+// hasEnded reports whether the reader of the view has given up.
+func (v View) hasEnded() bool { return v.ended != nil && (*v.ended)() }
+
+// withoutEnding undoes EndingIf. It is for building an index that other readers wait for.
+func (v View) withoutEnding() View {
+	v.ended = nil
+	return v
 }
 
 // Applied returns the revision of the view.

@@ -21,12 +21,7 @@ type Search struct {
 	Enter  func(dir string) bool
 	Filter *Filter // an additional filter, or nil
 	Pass   func()  // if set, called for each file and directory that the search examines
-	// Ended, if set, reports whether the caller has given up. Then the search ends, and its result means
-	// nothing.
-	Ended func() bool
 }
-
-func (s *Search) hasEnded() bool { return s.Filter.ended() || s.Ended != nil && s.Ended() }
 
 // Search calls fn for each selected file, until fn returns false. The order is depth first, and the
 // names of a directory are in byte order. The file is valid until fn returns, and its contents must not
@@ -96,11 +91,8 @@ func (v View) matchListing(s Search) listing {
 		view:   v,
 		key:    pageKey{rev: v.st.hist.lastChange(v.at), glob: true, text: text, filter: s.Filter.key()},
 		filter: s.Filter,
-		ended:  s.Ended,
 		scan: func(from string, yield func(path string) bool) {
-			v.walkMatches(s, from, func(path string, _ *version) bool {
-				return !s.Filter.selects(v, path) || yield(path)
-			})
+			v.walkMatches(s, from, s.Filter.passSelected(v, yield))
 		},
 		pathFor: func(changed string) string {
 			if !s.selects(changed) {
@@ -175,7 +167,7 @@ func (w *walker) walkBelow(prefix, from, end string) bool {
 		if w.Pass != nil {
 			w.Pass()
 		}
-		if w.hasEnded() {
+		if w.Filter.ended() {
 			return false
 		}
 

@@ -502,6 +502,7 @@ func (rq *request) readQueue(tokenOf holderToken) (path string, queue []place, e
 	if err != nil {
 		return "", nil, err
 	}
+	v = rq.endingWithClient(v)
 	queue = queueOf(v, path)
 	return path, queue, searchError(v, nil)
 }

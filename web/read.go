@@ -32,7 +32,7 @@ func (rq *request) getFile() error {
 	case store.Missing:
 		return searchError(v, store.ErrNoEnt)
 	case store.Dir:
-		return rq.getDir(v, path, after, limit)
+		return rq.getDir(rq.endingWithClient(v), path, after, limit)
 	}
 	setLifetimeHeaders(rq.w.Header(), rq.lifetimesFor(q, v).Of(path, rev))
 	return rq.sendBytes(value, "application/octet-stream", etagOf(rev)) // so that a browser neither shows nor runs it

@@ -108,6 +108,8 @@ func TestSearchesEndWithTheirClients(t *testing.T) {
 	leave()
 	for _, address := range []string{
 		"/v1/walk?glob=/**/none", "/v1/services?tag=none", "/v1/prometheus-sd", "/v1/changes?glob=/old/*",
+		"/v1/locks/services/web", "/v1/elections/services/web", "/v1/files/services/web?limit=10000",
+		fmt.Sprint("/v1/files/?rev=", n.web.cfg.Store.View().Rev()-1), // counts the entries of /old
 	} {
 		r := httptest.NewRequestWithContext(ctx, "GET", "http://localhost"+address, nil)
 		r.Header.Set("Authorization", basic("deploy", "rw"))

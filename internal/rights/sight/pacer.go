@@ -75,13 +75,13 @@ func (p *pacer) worked() time.Duration {
 // store.Filter.Ended.
 func (p *pacer) ended() bool { return p != nil && p.over }
 
-// EndingIf returns a view whose searches for a glob or for deletions end once hasLeft returns true, whether or not they
-// pass hidden files: see GaveUp. A search calls hasLeft after every rights.SearchPart files.
+// EndingIf returns a view whose searches, listings and counts end once hasLeft returns true, whether or
+// not they pass hidden files: see GaveUp. They call hasLeft after every rights.SearchPart steps.
 func (v View) EndingIf(hasLeft func() bool) View {
 	if v.pacer == nil {
 		v.pacer = new(pacer)
 	}
-	v.pacer.hasLeft = hasLeft
+	v.pacer.hasLeft, v.all = hasLeft, v.all.EndingIf(v.pacer.checkClient)
 	return v
 }
 
@@ -90,7 +90,7 @@ func (v View) EndingWith(ctx context.Context) View {
 	return v.EndingIf(func() bool { return ctx.Err() != nil })
 }
 
-// OutlastContext lets the throttled searches of a view go on after its context has ended. Then only the
+// OutlastContext lets the throttled searches of a view continue after its context has ended. Then only the
 // function of EndingIf ends them.
 func (v View) OutlastContext() {
 	if v.pacer != nil && v.pacer.pace != nil {
@@ -98,8 +98,8 @@ func (v View) OutlastContext() {
 	}
 }
 
-// checkClient is like ended, but also asks from time to time whether the client has left. It serves as
-// store.Search.Ended.
+// checkClient is like ended, but also asks from time to time whether the client has left. It is the
+// argument of store.View.EndingIf.
 func (p *pacer) checkClient() bool {
 	if p == nil || p.hasLeft == nil {
 		return p.ended()

@@ -27,9 +27,6 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 // visible restricts the search s to the files that the user sees. The search skips directories in which
 // the rules hide everything.
 func (v View) visible(s store.Search) store.Search {
-	if v.pacer != nil && v.pacer.hasLeft != nil {
-		s.Ended = v.pacer.checkClient
-	}
 	if shown := shows(v.who, s.Glob); shown != nil && !v.seesRange(&s) {
 		s.Enter = func(dir string) bool { return v.who.Below(dir) != rights.Nowhere }
 		s.Filter = &store.Filter{Key: v.who, Shows: shown, Ended: v.pacer.ended}
@@ -93,8 +90,8 @@ func (v View) Count(s store.Search) (n int) {
 	return v.all.Count(v.visible(s))
 }
 
-// CountsQuickly reports whether Count(s) takes only a few microseconds. It is false if s can match hidden
-// files, whether there are any or not.
+// CountsQuickly reports whether Count(s) takes a time that does not grow with the data. It is false if s
+// can match hidden files, whether there are any or not.
 func (v View) CountsQuickly(s store.Search) bool { return v.all.CountsQuickly(v.visible(s)) }
 
 // Walk calls fn for each visible file that matches g, in the order of store.View.Walk, until fn

@@ -27,7 +27,7 @@ func withFiles(t *testing.T, files int) store.View {
 func TestSearchEndsWhenClientHasLeft(t *testing.T) {
 	v, passed := New(t.Context(), withFiles(t, 3*rights.SearchPart), nil).EndingIf(func() bool { return true }), 0
 	v.Search(store.Search{Glob: store.MustCompileGlob("/d/*x"), Pass: func() { passed++ }}, nil)
-	assert.Equal(t, rights.SearchPart, passed)
+	assert.Equal(t, rights.SearchPart-1, passed)
 	assert.T(t, v.GaveUp())
 }
 

@@ -2,6 +2,7 @@ package proto
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -45,6 +46,16 @@ func (o *outgoing) addFrame(m Marshaler, pool *bufferPool) {
 		}
 	}
 	o.own = appendFrame(pool.grow(o.own, headerLen+size), m, size)
+}
+
+// removeByte removes own[i], which must not have been taken.
+func (o *outgoing) removeByte(i int) {
+	o.own = slices.Delete(o.own, i, i+1)
+	for k := range o.values {
+		if o.values[k].after > i {
+			o.values[k].after--
+		}
+	}
 }
 
 // nextPiece removes and returns the next piece. It is empty at the end.

@@ -1,6 +1,9 @@
 package proto
 
-import "fmt"
+import (
+	"fmt"
+	"syscall"
+)
 
 // flushRounds is how often a Flush writes while other goroutines queue more output. After that it
 // leaves the rest to another goroutine.
@@ -19,6 +22,7 @@ type output struct {
 	// awaited is set while the reader of a polled connection waits for the output to fall below the soft
 	// limit. Other goroutines wait on Conn.changed instead.
 	awaited bool
+	ahead   bool // Probe has already queued the first byte of the next frame
 }
 
 // outputState says what writes the output. At most one goroutine does: the one that entered
@@ -48,6 +52,16 @@ const (
 
 // pendingBytes returns the number of bytes that are not written.
 func (o *output) pendingBytes() int { return o.queued.len() + o.left }
+
+// addFrame queues the frame with m.
+func (o *output) addFrame(m Marshaler, pool *bufferPool) {
+	start := len(o.queued.own)
+	o.queued.addFrame(m, pool)
+	if o.ahead {
+		o.queued.removeByte(start)
+		o.ahead = false
+	}
+}
 
 // nextPiece selects the next piece if the current one is written. It returns false if there is
 // none.
@@ -83,7 +97,7 @@ func (c *Conn) Queue(m Marshaler) error {
 	if c.err != nil {
 		return c.err
 	}
-	c.output.queued.addFrame(m, c.buffers)
+	c.output.addFrame(m, c.buffers)
 	if n := c.output.pendingBytes(); n > c.cfg.MaxOutput {
 		c.endLocked(fmt.Errorf("%w: %d bytes wait to be sent, and %d is the limit", ErrSlowReader, n, c.cfg.MaxOutput))
 	}
@@ -98,6 +112,26 @@ func (c *Conn) QueueText(text string) {
 	c.output.queued.own = append(c.output.queued.own, text...)
 }
 
+// Probe is like Err, but also finds out whether the other end has closed the whole connection, or only its
+// sending half. TCP shows that only by a reset in answer to output. So if the other end is Silent, Probe
+// sends the first byte of the next frame early. That byte is 0 for all frames below 16 MiB. The reset takes
+// a round trip, so a later call may be the first to return an error.
+func (c *Conn) Probe() error {
+	if !c.Silent() {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil && !c.output.ahead {
+		c.output.queued.own, c.output.ahead = append(c.output.queued.own, 0), true
+		c.flushLocked()
+	}
+	if c.entry != nil && c.entry.sock.WasReset() || c.entry == nil && c.raw.WasReset() {
+		c.endLocked(fmt.Errorf("probe: %w", syscall.ECONNRESET))
+	}
+	return c.err
+}
+
 // TryQueue is Queue for callers that can wait. If the waiting output has reached the soft limit, or
 // the connection has ended, it queues nothing and returns false. Await waits until it can succeed,
 // and returns the error.
@@ -107,7 +141,7 @@ func (c *Conn) TryQueue(m Marshaler) bool {
 	if c.err != nil || c.output.pendingBytes() >= c.cfg.Mark {
 		return false
 	}
-	c.output.queued.addFrame(m, c.buffers)
+	c.output.addFrame(m, c.buffers)
 	return true
 }
 

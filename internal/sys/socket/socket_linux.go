@@ -86,17 +86,23 @@ func (c *Conn) tcpInfo() (info unix.TCPInfo) {
 // Silent reports whether the other end will send nothing more, because it closed its side or the
 // whole connection. Earlier input may still be unread. If the system does not tell, the result is
 // false.
-func (c *Conn) Silent() (silent bool) {
+func (c *Conn) Silent() bool { return c.hasEvents(unix.POLLRDHUP) }
+
+// WasReset reports whether the connection has failed, so that the other end receives nothing more. If the
+// system does not tell, the result is false.
+func (c *Conn) WasReset() bool { return c.hasEvents(unix.POLLHUP) }
+
+func (c *Conn) hasEvents(events int16) (has bool) {
 	if c.rc != nil {
 		// Control fails only if the connection is closed, which its reader will notice.
-		_ = c.rc.Control(func(fd uintptr) { silent = isSilent(fd) })
+		_ = c.rc.Control(func(fd uintptr) { has = hasEvents(fd, events) })
 	}
-	return silent
+	return has
 }
 
-func isSilent(fd uintptr) bool {
-	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
-	n, err := unix.Poll(fds, 0)
+// hasEvents reports whether a socket has one of the events of poll(2), or has failed.
+func hasEvents(fd uintptr, events int16) bool {
+	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: events}}, 0)
 	return err == nil && n > 0
 }
 
@@ -227,10 +233,15 @@ func (f *FD) transfer(trap uintptr, b []byte) (int, error) {
 }
 
 // Silent reports whether the other end will send nothing more: see Conn.Silent.
-func (f *FD) Silent() (silent bool) {
+func (f *FD) Silent() bool { return f.hasEvents(unix.POLLRDHUP) }
+
+// WasReset reports whether the other end receives nothing more: see Conn.WasReset.
+func (f *FD) WasReset() bool { return f.hasEvents(unix.POLLHUP) }
+
+func (f *FD) hasEvents(events int16) (has bool) {
 	if f.acquire() {
-		silent = isSilent(f.fd)
+		has = hasEvents(f.fd, events)
 		f.release()
 	}
-	return silent
+	return has
 }

@@ -22,6 +22,9 @@ func (*Conn) OK() bool { return false }
 // Silent returns false.
 func (*Conn) Silent() bool { return false }
 
+// WasReset returns false.
+func (*Conn) WasReset() bool { return false }
+
 // RoundTrip returns 0.
 func (*Conn) RoundTrip() time.Duration { return 0 }
 
@@ -42,5 +45,6 @@ type FD struct{}
 
 func (*FD) Close()                    {}
 func (*FD) Silent() bool              { return false }
+func (*FD) WasReset() bool            { return false }
 func (*FD) Read([]byte) (int, error)  { return 0, errors.ErrUnsupported }
 func (*FD) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }

@@ -1,0 +1,61 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// An administrator's long read ends before its first response if the client closes the connection
+// without CANCEL. A client that closes only its sending half gets the response.
+func TestLongReadEndsWithItsConnection(t *testing.T) {
+	const files = 4 * rights.SearchPart
+	h := start(t, nil)
+	h.node.write(t, set(t, "/ctl/format", "1"))
+	first := h.node.store.View().Applied()
+	var fill [][]byte
+	for i := range files {
+		fill = append(fill, set(t, fmt.Sprintf("/d/%05d", i), ""))
+	}
+	h.node.write(t, fill...)
+	rev := h.node.store.View().Applied()
+	h.node.write(t, txnOf(t, []store.Step{{Kind: store.DelRange, Path: "/d", Rev: store.Clobber}}))
+
+	for name, read := range map[string]func() *ask{
+		"a size":        func() *ask { return a(stat).path("/d").rev(rev) },
+		"a single name": func() *ask { return a(getdir).path("/d").offset(files - 1).rev(rev) },
+		"a walk":        func() *ask { return a(walk).path("/d/*x").rev(rev) },
+		"a count":       func() *ask { return a(walk).path("/d/*x").page("", "", "", proto.Page_COUNT).rev(rev) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			// The read can finish before the close arrives. So each attempt takes an earlier revision,
+			// which the store has not cached.
+			poll.Until(t, "a probe ends the read", func() bool {
+				rev--
+				c := dial(t, h)
+				c.send(a(self))
+				c.recvOK()
+				var served *conn
+				for served = range h.conns() {
+				}
+				c.send(read())
+				c.conn.Close()
+				poll.Until(t, "the connection is gone", func() bool { return len(h.conns()) == 0 })
+				return strings.HasPrefix(served.pc.Err().Error(), "probe:")
+			})
+		})
+	}
+
+	c := dial(t, h)
+	c.send(a(stat).path("/d").rev(first + files/2))
+	c.closeWrite()
+	assert.Equal(t, int32(files/2), c.recvOK().GetLen())
+	c.expectEnd()
+}

@@ -18,6 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 )
 
@@ -26,6 +27,8 @@ type meter struct {
 	asOldNode bool         // remove the fields that nodes up to 1.9.0 ignore
 	bursts    atomic.Int64 // the groups of requests that arrived together
 	received  atomic.Int64 // the bytes from the node
+
+	drops atomic.Pointer[func(*proto.Request) bool] // selects requests that the node does not get; may be nil
 }
 
 func (m *meter) Write(b []byte) (int, error) {
@@ -81,7 +84,10 @@ func (m *meter) relay(gateway net.Conn, addr string) {
 				q.Full = nil
 			}
 		}
-		if burst = proto.AppendFrame(burst, q); in.Buffered() == 0 {
+		if drops := m.drops.Load(); drops == nil || !(*drops)(q) {
+			burst = proto.AppendFrame(burst, q)
+		}
+		if in.Buffered() == 0 {
 			m.bursts.Add(1)
 			node.Write(burst)
 			burst = nil
@@ -344,4 +350,42 @@ func TestKeyValuesShareAllocations(t *testing.T) {
 	assert.Equal(t, "/k.=/0999", string(d.keyValues(files)[999].Key))
 	allocs := testing.AllocsPerRun(3, func() { d.keyValues(files) })
 	assert.T(t, allocs <= 5, allocs)
+}
+
+// If the client of a call that reads many keys leaves, the gateway cancels its search at the node.
+func TestSearchesEndWithTheirCalls(t *testing.T) {
+	t.Parallel()
+	all := clientv3.WithPrefix()
+	inTxn := func(ifs []clientv3.Cmp, ops ...clientv3.Op) clientv3.Op { return clientv3.OpTxn(ifs, ops, nil) }
+	for name, op := range map[string]clientv3.Op{
+		"list":       clientv3.OpGet("/k/", all),
+		"count":      clientv3.OpGet("/k/", all, clientv3.WithCountOnly()),
+		"oldest key": clientv3.OpGet("/k/", clientv3.WithFirstCreate()...),
+		"last key":   clientv3.OpGet("/k/", clientv3.WithLastKey()...),
+		"deletion":   clientv3.OpDelete("/k/", all, clientv3.WithPrevKV()),
+		"put, list":  inTxn(nil, clientv3.OpPut("/k/x", ""), clientv3.OpGet("/k/", all)),
+		"comparison": inTxn([]clientv3.Cmp{clientv3.Compare(clientv3.Value("/k/").WithPrefix(), "=", "")}),
+	} {
+		m := new(meter)
+		c := serveKeysBehind(t, m)
+		putKeys(patientContext(t), t, c, "/k/", "")
+
+		ctx, leave := context.WithCancel(patientContext(t))
+		var search atomic.Pointer[int32]
+		var isCancelled atomic.Bool
+		m.drops.Store(new(func(q *proto.Request) bool {
+			if q.Page != nil && q.Page.From != nil && search.CompareAndSwap(nil, new(q.GetTag())) {
+				leave()
+				return true
+			}
+			if tag := search.Load(); tag != nil && q.GetVerb() == proto.Request_CANCEL && q.GetOtherTag() == *tag {
+				isCancelled.Store(true)
+			}
+			return false
+		}))
+		_, err := c.Do(ctx, op)
+		leave()
+		assert.Equal(t, context.Canceled, err, name)
+		poll.Until(t, name+" is cancelled at the node", isCancelled.Load)
+	}
 }

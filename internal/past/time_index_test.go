@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/store"
 )
 
 const pulsePath = ctl.Nodes + "/A/" + ctl.Applied
@@ -71,4 +72,22 @@ func TestRevAtSkipsTheHistory(t *testing.T) {
 		assert.T(t, rev == changes/2+2 && err == nil, rev, err)
 	})
 	assert.T(t, allocs > 0 && allocs < 100, allocs)
+}
+
+// A revision has a time even if only a later one of its changes carries it.
+func TestRevAtFindsTimeInThirdChange(t *testing.T) {
+	n := pasttest.NewNode(t, 100)
+	n.Set(noon, "/x", "")
+	var steps []store.Step
+	for _, path := range []string{"/a", "/b", "/c"} {
+		steps = append(steps, store.Step{Kind: store.Set, Path: path, Rev: store.Clobber})
+	}
+	(&origin.Origin{Time: noon.Add(time.Minute)}).AddTo(steps[2:])
+	m, err := store.EncodeTxn(steps)
+	assert.Equal(t, nil, err)
+	want := n.CommitMutation(m)
+	n.Set(noon.Add(time.Hour), "/x", "")
+
+	got, err := past.New(n.Store, nil).RevAt(t.Context(), noon.Add(2*time.Minute))
+	assert.Equal(t, []any{want, nil}, []any{got, err})
 }

@@ -404,7 +404,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 }
 
 // New ephemeral files wait until no client can believe in a lock that the recovery has lost.
-// Everything else goes on.
+// All other writes continue.
 func TestParkedGrants(t *testing.T) {
 	r := start(t, testConfig())
 	c := r.dial(t)

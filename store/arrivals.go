@@ -89,7 +89,7 @@ const (
 func (v View) inArrivals(dir string, fn func(files []arrival)) {
 	c := &v.pages.arrivals
 	cached := c.find(dir)
-	if cached != nil && cached.visit(v, dir, fn) {
+	if cached != nil && cached.visitFiles(v, dir, fn) {
 		return
 	}
 	fresh := v.sortArrivals(dir)
@@ -103,9 +103,9 @@ func (v View) inArrivals(dir string, fn func(files []arrival)) {
 	}
 }
 
-// visit brings the cached files of dir up to date with v, and calls fn with them. It returns false, and
-// does neither, if the view is too old for them.
-func (a *lockedArrivals) visit(v View, dir string, fn func(files []arrival)) bool {
+// visitFiles brings the cached files of dir up to date with v, and calls fn with them. It returns false,
+// and does neither, if the view is older than a.since.
+func (a *lockedArrivals) visitFiles(v View, dir string, fn func(files []arrival)) bool {
 	a.Lock()
 	defer a.Unlock()
 	if v.at < a.since {
@@ -134,7 +134,9 @@ func (v View) sortArrivals(dir string) *arrivals {
 		}
 		return true
 	})
-	slices.SortFunc(a.files, func(x, y arrival) int { return cmp.Compare(x.rev, y.rev) })
+	if !v.hasEnded() {
+		slices.SortFunc(a.files, func(x, y arrival) int { return cmp.Compare(x.rev, y.rev) })
+	}
 	return a
 }
 

@@ -95,6 +95,9 @@ func (v View) laterEntries(dir string) (paths []string) {
 		return nil
 	}
 	v.eachDifference(entriesRegion(dir), isLivingKind, func(path string, _ int) { paths = append(paths, path) })
+	if v.hasEnded() {
+		return nil
+	}
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }

@@ -74,7 +74,7 @@ func (v View) differsLittle(r region) bool {
 // eachDifference calls fn for the paths of a region that have entered (+1) or left (-1) a set after the
 // view. The set is the paths whose kind satisfies is. A path can come several times. Its deltas add up to
 // 0 if it is in the set both in the view and in the newest tree, or in neither. The search stops if the
-// reader has given up.
+// caller has given up.
 func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path string, delta int)) {
 	later, h := v.laterChanges(), &v.st.hist
 	if v.changedLeavesFit(r, later) {

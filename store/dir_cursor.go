@@ -8,7 +8,7 @@ import (
 )
 
 // eachLiving yields the files and directories of one directory whose paths begin with prefix, in
-// order, starting with the path from. It returns false if yield did, or if the reader has given up.
+// order, starting with the path from. It returns false if yield did, or if the caller has given up.
 func (v View) eachLiving(prefix, from string, yield func(path string, f *version) bool) bool {
 	c := livingCursor{view: v, prefix: prefix, skips: v.isNewest()}
 	c.tree.Seek(v.st.tree.levelRoot(strings.Count(prefix, "/")), from)
@@ -80,7 +80,7 @@ func (c *livingCursor) passDeleted(path string) {
 		return
 	}
 
-	for i := c.later; i < h.next; i++ {
+	for i := c.later; i < h.next && !c.view.hasEnded(); i++ {
 		s := h.slot(i)
 		if !s.dead {
 			continue

@@ -29,8 +29,8 @@ func (v View) KnowsLastChange(dir string) bool {
 	return ok
 }
 
-// findLastChange is like LastChange, but gives up after examining about limit files or changes. Then ok
-// is false.
+// findLastChange is like LastChange, but gives up after examining about limit files or changes, or
+// when the caller has. Then ok is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	rev, ok = v.searchLastChange(dir, limit)
 	if dir != SessDir || !ok {
@@ -59,9 +59,12 @@ func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 			}
 		}
 		next := max(from, to-look)
-		if changed := h.lastChangeIn(dir, next, to); changed > 0 {
+		if changed := v.lastChangeIn(dir, next, to); changed > 0 {
 			rev = changed
 			break
+		}
+		if v.hasEnded() {
+			return 0, false
 		}
 		if to = next; to == from && rev > 0 {
 			break
@@ -75,7 +78,7 @@ func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 }
 
 // lastChangeOfFiles computes LastChange from the directory's files and tombstones, rather than from the
-// history. ok is false if the directory has more than limit entries.
+// history. ok is false if the directory has more than limit entries, or if the caller has given up.
 func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 	rev = max(1, v.lastDeletionMark(dir))
 	prefix := dirPrefix(dir)
@@ -85,7 +88,7 @@ func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 		if !strings.HasPrefix(path, prefix) {
 			break
 		}
-		if limit--; limit < 0 {
+		if limit--; limit < 0 || v.hasEnded() {
 			return 0, false
 		}
 		f := v.asOf(v.st.tree.versions.get(id))
@@ -201,14 +204,14 @@ func (m *dirMap[T]) put(dir string, entry *T, limit int) {
 }
 
 // lastChangeIn returns the revision of the latest change of a file in a directory, or of the directory's
-// ctl.DeletionMark, in the slots [from, end), or 0.
-func (h *history) lastChangeIn(dir string, from, end int64) int64 {
+// ctl.DeletionMark, in the slots [from, end), or 0. It also returns 0 if the caller has given up.
+func (v View) lastChangeIn(dir string, from, end int64) int64 {
 	if from >= end {
 		return 0
 	}
 	mark := ctl.DeletionMark(dir)
-	for i := end - 1; i >= from; i-- {
-		s := h.slot(i)
+	for i := end - 1; i >= from && !v.hasEnded(); i-- {
+		s := v.st.hist.slot(i)
 		if !s.event {
 			continue
 		}

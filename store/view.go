@@ -7,8 +7,8 @@ import (
 )
 
 // View is the store as of one revision. It always shows the same state, and may be used by any
-// goroutine. A view that is kept for long keeps the tree and the history of its revision in memory,
-// and up to one more full history. The zero View must not be used.
+// goroutine, unless it comes from EndingIf. A view that is kept for long keeps the tree and the history of
+// its revision in memory, and up to one more full history. The zero View must not be used.
 type View struct {
 	st    *state
 	at    int64
@@ -41,13 +41,15 @@ func (s *Store) At(rev int64) (View, error) {
 }
 
 // EndingIf returns a view whose searches, listings and counts stop once ended returns true. Their results
-// then mean nothing, and are not cached. They call ended at each step, and it must not return to false.
+// then mean nothing, and are not cached. They call ended at each step. Once it has returned true, it
+// must keep returning true. Files, Deletions and the reads of the log ignore it, since their callers
+// can stop them, or give them a limit.
 func (v View) EndingIf(ended func() bool) View {
 	v.ended = &ended
 	return v
 }
 
-// hasEnded reports whether the reader of the view has given up.
+// hasEnded reports whether the caller has given up.
 func (v View) hasEnded() bool { return v.ended != nil && (*v.ended)() }
 
 // withoutEnding undoes EndingIf. It is for building an index that other readers wait for.

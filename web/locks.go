@@ -401,6 +401,9 @@ func queueOf(v sight.View, lock string) (queue []place) {
 		}
 		queue = append(queue, place{Session: sessionOfFile(v, file), Token: rev, value: value, file: file})
 	}
+	if v.GaveUp() {
+		return nil
+	}
 	slices.SortFunc(queue, func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
 	return queue
 }
@@ -518,7 +521,7 @@ func (rq *request) awaitHolder(
 	}
 	return rq.awaitVisible(lock, places.String(), wait, func(v sight.View) bool {
 		holder := int64(0)
-		v.Place(places, 0, func(f *store.File) bool { holder = tokenOf(v, f); return false })
+		v.EndingWith(rq.ctx).Place(places, 0, func(f *store.File) bool { holder = tokenOf(v, f); return false })
 		return holder != known
 	})
 }

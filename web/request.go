@@ -78,7 +78,8 @@ func (rq *request) hasLeft() bool {
 	rq.w.Header().Set("Content-Type", jsonType)
 	rq.w.Header().Set("Transfer-Encoding", "identity") // scripts that use nc cannot read chunks
 	_, err := io.WriteString(rq.w, " ")
-	return err != nil || http.NewResponseController(rq.w).Flush() != nil
+	// The answer to HEAD is complete with its header, and no later write could fail.
+	return err != nil || http.NewResponseController(rq.w).Flush() != nil || rq.r.Method == http.MethodHead
 }
 
 // sendBytes answers with content, or with the part that the headers of the request ask for.

@@ -141,3 +141,15 @@ func TestBegunAnswerIsComplete(t *testing.T) {
 	assert.T(t, got.Code == http.StatusOK && strings.HasPrefix(body, " "), got.Code, body)
 	assert.T(t, json.Valid([]byte(body)) && strings.Contains(body, `"instances":[]`), body)
 }
+
+// A search for HEAD ends once its client has closed, since the header is the whole answer.
+func TestSearchForHeadEnds(t *testing.T) {
+	n := withInstances(t, 3*rights.SearchPart)
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	r := httptest.NewRequestWithContext(ctx, "HEAD", "http://localhost/v1/walk?glob=/**/none", nil)
+	r.Header.Set("Authorization", basic("deploy", "rw"))
+	got := httptest.NewRecorder() // Unlike a server, it keeps the body.
+	n.web.ServeHTTP(got, r)
+	assert.Equal(t, []any{http.StatusOK, " "}, []any{got.Code, got.Body.String()})
+}

@@ -11,7 +11,7 @@ import (
 // few files can search many. The search ends with the request.
 type pacer struct {
 	ctx     context.Context // the request's context
-	over    bool            // ctx has ended
+	over    bool            // ctx has ended, or hasLeft has returned true
 	pace    *rights.Pace    // nil if the searches are not throttled
 	running int             // the nesting depth of the searches in progress
 	n       int             // the number of files examined since the search last slept

@@ -33,8 +33,8 @@ func New(ctx context.Context, all store.View, who *rights.User) View {
 	return View{all, who, newPacer(ctx, who)}
 }
 
-// GaveUp reports whether a search ended early, because the context had ended. Then the results mean
-// nothing.
+// GaveUp reports whether a search ended early, because the context had ended or the client had left
+// (see EndingIf). Then the results mean nothing.
 func (v View) GaveUp() bool { return v.pacer.ended() }
 
 // ReasonOf returns the reason of the transaction that has made a visible change, or "". It does so even

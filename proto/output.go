@@ -114,8 +114,11 @@ func (c *Conn) QueueText(text string) {
 
 // Probe is like Err, but also finds out whether the other end has closed the whole connection, or only its
 // sending half. TCP shows that only by a reset in answer to output. So if the other end is Silent, Probe
-// sends the first byte of the next frame early. That byte is 0 for all frames below 16 MiB. The reset takes
-// a round trip, so a later call may be the first to return an error.
+// sends the first byte of the next frame early, and the caller has to queue a frame afterwards. That byte is
+// 0 for all frames below 16 MiB.
+//
+// The reset takes a round trip, so a later call may be the first to return an error. If the other end reads
+// the byte, and only then closes, nothing shows that before the next frame.
 func (c *Conn) Probe() error {
 	if !c.Silent() {
 		return nil

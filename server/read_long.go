@@ -50,7 +50,7 @@ func (c *conn) runJobs() {
 // startRead has a worker answer a read that may take long. The read's context ends when the request is
 // cancelled, and when the client closes its sending half, which looks the same as a client that has
 // left. The end of the context aborts only searches among files that are hidden from the user. For other
-// searches, see isUnwanted.
+// searches, see endingWithRequest.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -69,7 +69,11 @@ func (c *conn) startRead(v store.View, rd read) {
 // answerLongRead answers a read of any kind, and blocks while the client does not read its responses. If
 // the end of ctx aborts a search, the request ends without its last response.
 func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
-	v := sight.New(ctx, all, rd.who.User()).EndingIf(func() bool { return c.isUnwanted(rd.index) })
+	if c.isUnwanted(rd.index) {
+		c.release(rd.index)
+		return
+	}
+	v := c.endingWithRequest(sight.New(ctx, all, rd.who.User()), rd.index)
 	last := reply{flags: done, err: rd.checkRights(v)}
 	switch {
 	case last.err != nil:
@@ -90,13 +94,32 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	c.awaitFinish(rd.index, &last)
 }
 
-// isUnwanted reports whether request i was cancelled, or its client has left. A client that has closed
-// only its sending half still wants its responses.
+// endingWithRequest returns a view whose searches end soon after request i was cancelled, or its client has
+// left. A client that has closed only its sending half still wants its responses, so a probe tells the two
+// apart. A response has to follow the probe. So from then on, a search among hidden files also continues
+// for such a client.
+func (c *conn) endingWithRequest(v sight.View, i int32) sight.View {
+	return v.EndingIf(func() bool {
+		c.mu.Lock()
+		isStream := c.requests.all[i].stream // A half-close drops streams without a response.
+		c.mu.Unlock()
+		if c.isUnwanted(i) {
+			return true
+		}
+		if isStream || !c.pc.Silent() {
+			return false
+		}
+		v.OutlastContext()
+		return c.pc.Probe() != nil
+	})
+}
+
+// isUnwanted reports whether request i was cancelled, or its connection has ended.
 func (c *conn) isUnwanted(i int32) bool {
 	c.mu.Lock()
 	isCancelled := c.requests.all[i].silent
 	c.mu.Unlock()
-	return isCancelled || c.pc.Probe() != nil
+	return isCancelled || c.pc.Err() != nil
 }
 
 // streamDir answers a GETDIR in the form of 2011, with one response for each name.

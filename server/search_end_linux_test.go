@@ -1,7 +1,9 @@
 package server
 
 import (
+	"encoding/binary"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -58,4 +60,22 @@ func TestLongReadEndsWithItsConnection(t *testing.T) {
 	c.closeWrite()
 	assert.Equal(t, int32(files/2), c.recvOK().GetLen())
 	c.expectEnd()
+}
+
+// A half-closed client gets whole frames or none, wherever a search among hidden files is at that moment.
+func TestProbeIsFollowedByResponse(t *testing.T) {
+	w := withHiddenFiles(t)
+	for name, search := range longSearches() {
+		c := dial(t, w.all)
+		c.send(a(present).value("u:" + plainSecret))
+		c.expect("flags 3")
+		c.send(search)
+		c.closeWrite()
+		rest, err := io.ReadAll(c.conn)
+		assert.Equal(t, nil, err)
+		for len(rest) >= 4 {
+			rest = rest[4+binary.BigEndian.Uint32(rest):]
+		}
+		assert.Equal(t, 0, len(rest), name)
+	}
 }

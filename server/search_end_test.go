@@ -28,9 +28,8 @@ func longSearches() map[string]*ask {
 	}
 }
 
-// withLongSearches returns servers whose user sees one file among many. Each of longSearches would
-// last for an hour.
-func withLongSearches(t *testing.T) *twins {
+// withHiddenFiles returns servers whose user sees one file among many.
+func withHiddenFiles(t *testing.T) *twins {
 	w := newTwins(t)
 	w.setRules("read /**/shown")
 	for range 40 { // enough for a rest
@@ -46,6 +45,12 @@ func withLongSearches(t *testing.T) *twins {
 	}
 
 	w.commit([]store.Step{{Kind: store.Set, Path: "/hidden/last/shown", Rev: store.Clobber}})
+	return w
+}
+
+// withLongSearches is like withHiddenFiles, but each of longSearches would last for an hour.
+func withLongSearches(t *testing.T) *twins {
+	w := withHiddenFiles(t)
 	who, ok := w.all.node.users.Login("u", []byte(plainSecret))
 	assert.T(t, ok)
 	rightstest.Owe(t, who, time.Hour)

@@ -189,4 +189,4 @@ func (p libraryProgram) measure(ctx context.Context, dir string, add record) err
 }
 
 // librariesSummary is the whole table.
-func (p published) librariesSummary() string { return p.between(librariesSection) + "\n" }
+func (p published) librariesSummary() string { return p.wholeSummary(librariesSection) }

@@ -118,6 +118,7 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 	appendix := published(readText(t, realPages().appendixPath()))
 	for _, s := range realPages().summaries() {
 		assert.Equal(t, s.derive(appendix), published(readText(t, s.page)).between(s.marker)+"\n", repair)
+		assert.T(t, !buildSuffix.MatchString(s.derive(appendix)), s.marker, "names a commit")
 	}
 	assert.Equal(t, appendix.chart(), readText(t, "../../doc/"+chartFile), repair)
 }

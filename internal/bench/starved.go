@@ -39,7 +39,7 @@ const withSmallerQuota = ", with the smaller quota"
 const (
 	starvedHolders = 16
 	starvedSpan    = 30 * time.Second
-	usualQuota     = 3.0 // per cent of a core: about a third of the demand
+	usualQuota     = 3.0 // per cent of a core: about half of the demand on slow cores
 )
 
 // measureStarved gives each round new clusters. Both systems run at the same time, since their quotas
@@ -251,4 +251,4 @@ func (r *starvedRun) startFront(g *group, addrs []string) (front string, err err
 }
 
 // starvedSummary is the whole table.
-func (p published) starvedSummary() string { return p.between(starvedSection) + "\n" }
+func (p published) starvedSummary() string { return p.wholeSummary(starvedSection) }

@@ -55,6 +55,11 @@ func (p published) summaryFooter(name string) string {
 	return text + "\n"
 }
 
+// wholeSummary returns a table with all its rows.
+func (p published) wholeSummary(name string) string {
+	return buildSuffix.ReplaceAllString(p.between(name), "") + "\n"
+}
+
 // secureRows returns some rows of the secure cluster.
 func (p published) secureRows(rows ...string) (text string) {
 	for _, name := range rows {

@@ -3,6 +3,7 @@ package nodesim
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
 	"github.com/ha/doozer/internal/test/kit/seeded"
+	"github.com/ha/doozer/store"
 )
 
 // This file checks that a write happens once, though clients and nodes send it again.
@@ -110,11 +112,12 @@ func (o *observed) checkCounters() (wrong consistency.Problems) {
 	return wrong
 }
 
-// compareOutcomes returns an error unless all nodes have the same table of outcomes at this moment.
-func (w *world) compareOutcomes() error {
+// compareOutcomes returns an error unless all nodes have the same table of outcomes up to rev. Later
+// rows do not count, because periodic writes can be on their way to a distant node at each comparison.
+func (w *world) compareOutcomes(rev int64) error {
 	var first []byte
 	for i, name := range w.layout.withNodes() {
-		table := w.hosts[name].tree.Load().View().EncodeOutcomes()
+		table := outcomesUpTo(rev, w.hosts[name].tree.Load().View().EncodeOutcomes())
 		if i == 0 {
 			first = table
 		}
@@ -124,4 +127,20 @@ func (w *world) compareOutcomes() error {
 		}
 	}
 	return nil
+}
+
+// outcomesUpTo cuts an encoded table of outcomes before its first row above rev. store/outcomes_copy.go
+// describes the encoding.
+func outcomesUpTo(rev int64, table []byte) []byte {
+	at, end := binary.Uvarint(table)
+	for end < len(table) {
+		numbers := end + len(store.WriteKey{})
+		distance, distanceLen := binary.Uvarint(table[numbers:])
+		if at += distance; at > uint64(rev) {
+			break
+		}
+		_, codeLen := binary.Uvarint(table[numbers+distanceLen:])
+		end = numbers + distanceLen + codeLen
+	}
+	return table[:end]
 }

@@ -84,7 +84,7 @@ func (w *world) expectEqualTrees() error {
 	if err != nil {
 		return err
 	}
-	if err := w.eventually(w.compareOutcomes); err != nil {
+	if err := w.eventually(func() error { return w.compareOutcomes(rev) }); err != nil {
 		return err
 	}
 

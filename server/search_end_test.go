@@ -118,11 +118,14 @@ func TestSearchesWithoutRestsCount(t *testing.T) {
 	}
 
 	w := withLongSearches(t)
-	w.user.send(a(walk).path("/**").tag(1))
-	poll.Until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })
-	w.user.send(a(cancel).tag(2).otherTag(1))
-	poll.Until(t, "the walk was cancelled", func() bool { return w.busyWorkers() == 0 })
-	assert.T(t, !w.pace().Begin(ended))
+	poll.Until(t, "a cancelled walk counts", func() bool { // A walk can be cancelled before its first file.
+		w.user.send(a(walk).path("/**").tag(1))
+		poll.Until(t, "the walk begins", func() bool { return w.busyWorkers() > 0 })
+		w.user.send(a(cancel).tag(2).otherTag(1))
+		w.user.expect("tag 2 flags 3")
+		poll.Until(t, "the walk was cancelled", func() bool { return w.busyWorkers() == 0 })
+		return !w.pace().Begin(ended)
+	})
 }
 
 // pace returns the pace of the user's searches.

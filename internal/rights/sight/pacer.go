@@ -17,8 +17,9 @@ type pacer struct {
 	n       int             // the number of files examined since the search last slept
 	since   time.Time       // when the search started, or resumed after sleeping
 
-	hasLeft func() bool // see View.EndingIf; may be nil
-	checks  int         // the number of calls of checkClient
+	hasLeft  func() bool // see View.EndingIf; may be nil
+	checks   int         // the number of calls of checkClient
+	outlasts bool        // see View.OutlastContext
 }
 
 func newPacer(ctx context.Context, who *rights.User) *pacer {
@@ -94,7 +95,7 @@ func (v View) EndingWith(ctx context.Context) View {
 // function of EndingIf ends them.
 func (v View) OutlastContext() {
 	if v.pacer != nil && v.pacer.pace != nil {
-		v.pacer.ctx = context.WithoutCancel(v.pacer.ctx)
+		v.pacer.ctx, v.pacer.outlasts = context.WithoutCancel(v.pacer.ctx), true
 	}
 }
 
@@ -104,7 +105,9 @@ func (p *pacer) checkClient() bool {
 	if p == nil || p.hasLeft == nil {
 		return p.ended()
 	}
-	if p.checks++; p.checks%rights.SearchPart == 0 && !p.over {
+	// A throttled search ends with ctx at its next sleep. hasLeft could promise the client an answer first.
+	endsWithContext := p.n > 0 && !p.outlasts
+	if p.checks++; p.checks%rights.SearchPart == 0 && !p.over && !endsWithContext {
 		p.over = p.hasLeft()
 	}
 	return p.over

@@ -47,3 +47,16 @@ func TestDeletionsEndWithTheRequest(t *testing.T) {
 	}
 	assert.T(t, passed < rights.SearchPart && v.GaveUp(), passed)
 }
+
+// A search among hidden files ends with its context, without a question about its client. The question
+// may send the beginning of an answer, which the search would then have to complete.
+func TestThrottledSearchAsksNothing(t *testing.T) {
+	w := newWatched(t, "/**", "u")
+	w.setRules("read /d/*x")
+	ctx, leave := context.WithCancel(t.Context())
+	leave()
+	v := New(ctx, withFiles(t, 3*rights.SearchPart), w.who.User())
+	v = v.EndingIf(func() bool { t.Error("the search has asked"); return false })
+	v.Search(store.Search{Glob: store.MustCompileGlob("/d/*")}, nil)
+	assert.T(t, v.GaveUp())
+}

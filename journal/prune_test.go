@@ -274,3 +274,27 @@ func TestPruneDamaged(t *testing.T) {
 	assert.Equal(t, nil, err)
 	sameTree(t, model(30), tree)
 }
+
+// The segment that was the newest when a reader listed the folder can be pruned before the reader opens
+// it. The reader must not take that segment for an empty one, and so the snapshot for the latest state.
+func TestReaderNoticesPrunedNewestSegment(t *testing.T) {
+	dir := t.TempDir()
+	j := based(t, dir, Config{})
+	defer j.Close()
+	j.Keep()
+	put(t, j, 1, 11, 1)
+	listed, err := Read(dir)
+	assert.Equal(t, nil, err)
+	oldSnapshot := mustRead(t, listed.Snapshots[0].Path)
+
+	assert.Equal(t, nil, j.Split())
+	saveModel(t, dir, 10)
+	now, err := Read(dir)
+	assert.Equal(t, nil, err)
+	_, err = now.Prune(Retention{Bytes: 1}, time.Now())
+	assert.Equal(t, nil, err)
+	mustWrite(t, listed.Snapshots[0].Path, oldSnapshot) // Prune removes the snapshots last.
+
+	_, err = listed.loadFrom(&listed.Snapshots[0], 0)
+	assert.T(t, errors.Is(err, ErrMissing), err)
+}

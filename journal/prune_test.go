@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -296,5 +297,19 @@ func TestReaderNoticesPrunedNewestSegment(t *testing.T) {
 	mustWrite(t, listed.Snapshots[0].Path, oldSnapshot) // Prune removes the snapshots last.
 
 	_, err = listed.loadFrom(&listed.Snapshots[0], 0)
+	assert.T(t, errors.Is(err, ErrMissing), err)
+}
+
+// If the folder cannot be listed again, a reader cannot rule out that a missing segment had records.
+func TestMissingSegmentInUnreadableFolder(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "journal")
+	j := based(t, dir, Config{})
+	put(t, j, 1, 11, 1)
+	assert.Equal(t, nil, j.Close())
+	listed, err := Read(dir)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, os.RemoveAll(dir))
+
+	_, err = listed.Segments[len(listed.Segments)-1].openReader(nil)
 	assert.T(t, errors.Is(err, ErrMissing), err)
 }

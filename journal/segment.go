@@ -103,7 +103,7 @@ type segmentReader struct {
 func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 	f, err := s.disk.openFile(s.Path)
 	if s.newest && errors.Is(err, os.ErrNotExist) && !s.mayBePruned() {
-		// The writer has removed the segment after a write error, so it had no durable record.
+		// The writer has discarded the segment, for example after a write error.
 		return &segmentReader{sc: newScanner(strings.NewReader(""), s.Path, s.Seq), last: s.After}, nil
 	}
 	if err != nil {
@@ -112,11 +112,11 @@ func (s *Segment) openReader(p Progress) (*segmentReader, error) {
 	return &segmentReader{f: f, sc: scanFile(f, s.Path, s.Seq, p), last: s.After}, nil
 }
 
-// mayBePruned reports whether the directory now has a snapshot that is later than the segment's start.
-// Without one, Prune keeps a segment that has records.
+// mayBePruned reports whether Prune may have removed the segment. Prune keeps a segment that has records,
+// unless the directory has a snapshot that is later than the segment's start.
 func (s *Segment) mayBePruned() bool {
-	_, snaps, _ := s.disk.listFiles(filepath.Dir(s.Path)) // An unreadable directory shows no snapshot.
-	return len(snaps) > 0 && snaps[len(snaps)-1].Rev > s.After
+	_, snaps, err := s.disk.listFiles(filepath.Dir(s.Path))
+	return err != nil || len(snaps) > 0 && snaps[len(snaps)-1].Rev > s.After
 }
 
 // asMissing turns the error for a file that no longer exists into ErrMissing.

@@ -7,7 +7,8 @@ import time
 
 import doozer
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+for stop in (signal.SIGTERM, signal.SIGINT):
+    signal.signal(stop, lambda *_: sys.exit())
 db = doozer.Client.from_file()
 
 

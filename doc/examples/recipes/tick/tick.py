@@ -8,7 +8,8 @@ import doozer
 
 PERIOD = 1  # seconds
 
-signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+for stop in (signal.SIGTERM, signal.SIGINT):
+    signal.signal(stop, lambda *_: sys.exit())
 db = doozer.Client.from_file()
 while True:
     try:

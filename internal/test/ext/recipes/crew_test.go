@@ -83,12 +83,12 @@ func (c *crew) start(command []string) {
 	c.all, c.live = append(c.all, w), append(c.live, w)
 }
 
-// terminateOldest ends a worker by SIGTERM, even if it is stopped. It must exit cleanly, and close its
+// terminateOldest ends a worker by a signal, even if it is stopped. It must exit cleanly, and close its
 // session before.
-func (c *crew) terminateOldest() {
+func (c *crew) terminateOldest(signal syscall.Signal) {
 	w := c.live[0]
 	c.live = c.live[1:]
-	w.Signal(syscall.SIGTERM)
+	w.Signal(signal)
 	w.Signal(syscall.SIGCONT)
 	poll.Until(c.t, w.Name+" exits", func() bool { return !w.Alive() })
 	assert.Equal(c.t, 0, w.Cmd.ProcessState.ExitCode(), w.Name)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -81,6 +82,6 @@ func TestGRPCClientFollowsService(t *testing.T) {
 	b.Stop()
 	assert.Equal(t, nil, b.listed.Close(t.Context()))
 	awaitAnswersFrom(c, standby)
-	c.terminateOldest()
-	c.terminateOldest()
+	c.terminateOldest(syscall.SIGTERM)
+	c.terminateOldest(syscall.SIGTERM)
 }

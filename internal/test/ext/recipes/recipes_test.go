@@ -75,13 +75,13 @@ func (r recipe) run(c *crew, commands [][]string) {
 	c.set(ctl.Lease, "4s")
 	replaceAll("SIGTERM", func() {
 		old := c.live[0]
-		c.terminateOldest()
+		c.terminateOldest(syscall.SIGTERM)
 		assert.Equal(c.t, []string(nil), c.sessionsOf(old), old.Name)
 	})
 	c.cluster.Kill(0)
 	replaceAll("SIGKILL", c.killOldest)
 	for range commands {
-		c.terminateOldest()
+		c.terminateOldest(syscall.SIGINT) // Ctrl-C
 	}
 	r.check(c)
 }

@@ -66,9 +66,7 @@ func TestLongReadEndsWithItsConnection(t *testing.T) {
 func TestProbeIsFollowedByResponse(t *testing.T) {
 	w := withHiddenFiles(t)
 	for name, search := range longSearches() {
-		c := dial(t, w.all)
-		c.send(a(present).value("u:" + plainSecret))
-		c.expect("flags 3")
+		c := w.dialUser()
 		c.send(search)
 		c.closeWrite()
 		rest, err := io.ReadAll(c.conn)

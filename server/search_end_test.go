@@ -82,9 +82,7 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 func TestHalfClosedSearches(t *testing.T) {
 	w := withLongSearches(t)
 	for name, search := range longSearches() {
-		c := dial(t, w.all)
-		c.send(a(present).value("u:" + plainSecret))
-		c.expect("flags 3")
+		c := w.dialUser()
 		c.send(search)
 		poll.Until(t, name+" begins", func() bool { return w.busyWorkers() > 0 })
 		c.closeWrite()

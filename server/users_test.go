@@ -92,10 +92,16 @@ func (w *twins) setRules(rules rightstest.Rules) {
 
 	w.open = dial(w.t, w.own)
 	if w.user == nil {
-		w.user = dial(w.t, w.all)
-		w.user.send(a(present).value("u:" + plainSecret))
-		w.user.expect("flags 3")
+		w.user = w.dialUser()
 	}
+}
+
+// dialUser returns a new connection to the server with all files, logged in as the restricted user.
+func (w *twins) dialUser() *client {
+	c := dial(w.t, w.all)
+	c.send(a(present).value("u:" + plainSecret))
+	c.expect("flags 3")
+	return c
 }
 
 // secret returns the line for plainSecret, which is the same for all rules.

@@ -14,7 +14,7 @@ import (
 // maxWorkers is how many long reads of one connection are served at a time. Others wait.
 const maxWorkers = 4
 
-// startJob has a worker run a job, unless the connection has ended. There are never more waiting
+// startJob passes a job to a worker, unless the connection has ended. There are never more waiting
 // jobs than outstanding requests.
 func (c *conn) startJob(job func()) {
 	c.mu.Lock()

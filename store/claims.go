@@ -219,7 +219,7 @@ func (v View) purposeInCtl(path string, size int) Purpose {
 		return forCluster
 	case size > maxNote:
 		return ForLarge
-	case ctl.IsKnown(file) && v.versionOf(path).isFile(): // a report goes on although its directory is crowded
+	case ctl.IsKnown(file) && v.versionOf(path).isFile(): // an existing report can be updated even in a crowded directory
 		return ForInstance
 	}
 	return ForNote

@@ -193,7 +193,7 @@ func (x *ownerIndex) add(path string, f *version) {
 }
 
 // follow brings x up to date with v from the history. It returns false if x has to be built again: the
-// history no longer has the changes, reading the files is quicker, or too many of them are outdated.
+// history lacks the changes, reading the files is quicker, or too many entries of x are outdated.
 func (x *ownerIndex) follow(v View, dir string) bool {
 	h, prefix := &v.st.hist, dirPrefix(dir)
 	end := h.firstSlotFrom(v.at + 1)

@@ -172,9 +172,11 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 }
 
 // joinQueue creates a session's file in the queue of a lock, unless the file exists. It returns an
-// error, and creates nothing, if the lock allows a different number of holders. It does the same if the
-// session would have to wait, and either the argument waits is false or the node has no room for another
-// waiting request.
+// error, and creates nothing, in these cases:
+//
+//   - The lock allows a different number of holders.
+//   - The session would have to wait, and the argument waits is false.
+//   - The session would have to wait, and the node has no room for another waiting request.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
 	if rq.cfg.Node == nil {
 		return api.ErrReadonly

@@ -69,7 +69,8 @@ func (rq *request) send(answer any) error {
 
 // hasLeft reports whether the client has left. The request's context also ends if the client has closed
 // only its sending half, and only a failed write tells the two apart. So hasLeft then sends status 200 and
-// a space, with which JSON may begin. The endpoint must answer with send. After an error it sends no more.
+// a space, with which JSON may begin. The endpoint must then answer with send. If the endpoint returns an
+// error instead, the response ends after that space.
 func (rq *request) hasLeft() bool {
 	if rq.ctx.Err() == nil {
 		return false

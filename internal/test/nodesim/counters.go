@@ -100,7 +100,7 @@ func (w *world) collectCounters() error {
 	})
 }
 
-// checkCounters finds writes that have happened twice, or not as their clients were told.
+// checkCounters finds writes that were applied twice, or whose effect contradicts their response.
 func (o *observed) checkCounters() (wrong consistency.Problems) {
 	var mayLose []consistency.Rollback
 	if o.fast {

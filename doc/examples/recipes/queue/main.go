@@ -44,7 +44,7 @@ func work(ctx context.Context, c *client.Client) error {
 	}
 	defer jobs.Close()
 
-	for ; jobs.Err() == nil; time.Sleep(200 * time.Millisecond) {
+	for ; s.Err() == nil && jobs.Err() == nil; time.Sleep(200 * time.Millisecond) {
 		for job := range jobs.All() {
 			if _, isOpen := jobs.Get(job.Path); !isOpen {
 				continue
@@ -54,7 +54,7 @@ func work(ctx context.Context, c *client.Client) error {
 			}
 		}
 	}
-	return jobs.Err()
+	return errors.Join(s.Err(), jobs.Err())
 }
 
 func runJob(ctx context.Context, c *client.Client, s *client.Session, job string) error {

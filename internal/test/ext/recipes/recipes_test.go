@@ -38,16 +38,42 @@ func TestRecipes(t *testing.T) {
 	testenv.NeedsTool(t, "python3", "node")
 	webtest.TrackFolder(t, webtest.Repository+"/client")
 	for _, r := range []recipe{tickRecipe(), queueRecipe(), counterRecipe(), idRecipe(), shardsRecipe()} {
-		folder := webtest.Repository + "/" + examples + r.folder
-		commands := [][]string{
-			{buildGo(t, folder)},
-			{"python3", folder + "/" + r.python},
-			{"node", webtest.BundleTypeScript(t, "../../"+examples+r.folder+"/"+r.script) + "/" + r.script},
-		}
+		commands := r.build(t)
 		t.Run(r.folder, func(t *testing.T) {
 			t.Parallel()
 			r.run(newCrew(t, r.rule), commands)
 		})
+	}
+}
+
+// A worker without jobs sends no request that would fail, so it has to check its session.
+func TestIdleQueueWorkersReplaceLostSessions(t *testing.T) {
+	testenv.NeedsTool(t, "python3", "node")
+	webtest.TrackFolder(t, webtest.Repository+"/client")
+	r := queueRecipe()
+	c := newCrew(t, r.rule)
+	c.set(ctl.Lease, "4s")
+	for _, command := range r.build(t) {
+		c.start(command)
+	}
+	for _, w := range c.live {
+		var lost []string
+		poll.Until(t, w.Name+" has a session", func() bool {
+			lost = c.sessionsOf(w)
+			return len(lost) > 0
+		})
+		require.Value(c.admin.Commit(t.Context(), new(client.Txn).Del(ctl.Sessions+"/"+lost[0], client.Clobber)))(t)
+		poll.Until(t, w.Name+" has a new session", func() bool { return len(c.sessionsOf(w)) > 0 })
+	}
+}
+
+// build returns the commands that run the recipe in Go, Python and JavaScript.
+func (r recipe) build(t *testing.T) [][]string {
+	folder := webtest.Repository + "/" + examples + r.folder
+	return [][]string{
+		{buildGo(t, folder)},
+		{"python3", folder + "/" + r.python},
+		{"node", webtest.BundleTypeScript(t, "../../"+examples+r.folder+"/"+r.script) + "/" + r.script},
 	}
 }
 

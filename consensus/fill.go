@@ -121,6 +121,10 @@ func (m *Machine) openRound(s int64, in *instance, c *config) {
 //
 // If messages pile up on the link to an owner, its skips still trickle in, so the log is slow but never
 // stops for long. Therefore the queueing delay on that link is also compared with fillTimeout.
+//
+// If another member is ahead, only this node's log may be stuck. So its rounds end with the entries that
+// this member has applied. A round on a later entry could defeat the owner's write, and then never finish,
+// since a lagging node gets no answers (TestLaggingMemberLeavesOpenEntriesAlone).
 func (m *Machine) fillStalled() {
 	if m.retirement.abstains || m.self.IsPartitioned() {
 		return // this node's rounds could not win, and would disturb those of others
@@ -136,6 +140,9 @@ func (m *Machine) fillStalled() {
 	}
 	if m.awaitsTransfer() || m.isArriving(owner) && m.isAppliedElsewhere(s) {
 		return
+	}
+	if m.isAppliedElsewhere(s) {
+		to = min(to, m.highestAppliedElsewhere())
 	}
 	m.filling.next = m.now + int64(m.cfg.Fill)
 	for _, x := range c.nodes {
@@ -174,13 +181,17 @@ func (m *Machine) fillTimeout(s int64) int64 {
 }
 
 // isAppliedElsewhere reports whether a member that this node hears has applied s.
-func (m *Machine) isAppliedElsewhere(s int64) bool {
+func (m *Machine) isAppliedElsewhere(s int64) bool { return s <= m.highestAppliedElsewhere() }
+
+// highestAppliedElsewhere returns the highest seqn applied by another member that this node hears, or 0 if
+// it hears none.
+func (m *Machine) highestAppliedElsewhere() (highest int64) {
 	for _, x := range m.nodes {
-		if x.Applied() >= s && x != m.self && x.IsHeard() && m.isMember(x) {
-			return true
+		if x != m.self && x.IsHeard() && m.isMember(x) {
+			highest = max(highest, x.Applied())
 		}
 	}
-	return false
+	return highest
 }
 
 // backOff delays new rounds of this node by a random time, which doubles up to a limit, so that two

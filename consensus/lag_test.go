@@ -56,6 +56,31 @@ func TestLaggingMemberGetsOnlyWhatItRequests(t *testing.T) {
 	assert.T(t, !c.ms["a"].byID["c"].IsLagging() && !c.ms["c"].self.IsLagging())
 }
 
+// c's log is stuck, so c starts rounds, even before it finds itself lagging. It gets no answers, so a round
+// on an open entry would delay a's write until another member fills that entry.
+func TestLaggingMemberLeavesOpenEntriesAlone(t *testing.T) {
+	c := newStarved(t, Config{Alpha: 8192})
+	starve, nominated, invitesToOpenEntries := c.drop, map[int64]bool{}, 0
+	c.drop = func(from, to ID, msg *Message) bool {
+		if from == "c" && msg.Kind == Invite && msg.Hi-1 > c.ms["a"].applied {
+			invitesToOpenEntries++
+		}
+		if to == "b" && msg.Kind == Nominate && !nominated[msg.Lo] {
+			nominated[msg.Lo] = true
+			return true // the entry stays open until the NOMINATE is repeated
+		}
+		return starve(from, to, msg)
+	}
+
+	c.write(3 * time.Second)
+	m := c.ms["c"]
+	coordinated := m.filling.coordinated
+	assert.T(t, m.self.IsLagging())
+	c.write(5 * time.Second)
+	assert.T(t, m.filling.coordinated > coordinated, "c starts no rounds")
+	assert.Equal(t, 0, invitesToOpenEntries)
+}
+
 func TestWritesWaitForNeededMember(t *testing.T) {
 	c := newStarved(t, Config{Alpha: 8192})
 	c.write(3 * time.Second)

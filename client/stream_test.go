@@ -35,6 +35,7 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 	var watch *proto.Request
 	var changes []Event       // the rest for that watch; answers are made late, since most are cancelled
 	var out []*proto.Response // the rest for a walk
+	var latestTag int32       // of a watch or walk; the CANCEL of an earlier one can arrive after its request
 	for {
 		var q *proto.Request
 		select {
@@ -61,15 +62,17 @@ func (p *fakeNode) serve(history []Event, files []File, burst func() int, asked 
 
 		switch q.GetVerb() {
 		case proto.Request_CANCEL:
-			changes, out = nil, nil
+			if q.GetOtherTag() == latestTag {
+				changes, out = nil, nil
+			}
 			p.send(answerTo(q, 3))
 		case proto.Request_WATCH:
 			asked <- q
 			first := sort.Search(len(history), func(i int) bool { return history[i].Rev >= q.GetRev() })
-			watch, changes = q, history[first:]
+			watch, changes, latestTag = q, history[first:], q.GetTag()
 		case proto.Request_WALK:
 			asked <- q
-			out = walkAnswers(q, files)
+			out, latestTag = walkAnswers(q, files), q.GetTag()
 		case proto.Request_REV:
 			r := answerTo(q, 3)
 			r.Rev = ptr[int64](99)

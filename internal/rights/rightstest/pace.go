@@ -2,6 +2,7 @@ package rightstest
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,11 +12,18 @@ import (
 // Owe blocks all searches through hidden files for the duration rest, or until the test ends. It queues
 // the pause that a search would take after working for that long.
 func Owe(t *testing.T, who *rights.Login, rest time.Duration) {
-	pace := who.User().Pace()
-	go pace.Rest(t.Context(), 0, rest)
-	for rests := false; !rests; {
-		soon, stop := context.WithTimeout(t.Context(), time.Millisecond)
-		rests = !pace.Rest(soon, 0, 0)
-		stop()
-	}
+	queued := make(chan struct{})
+	go who.User().Pace().Rest(watchedContext{t.Context(), sync.OnceFunc(func() { close(queued) })}, 0, rest)
+	<-queued // Rest waits for its context only after it has queued the pause.
+}
+
+// watchedContext calls onWait whenever a caller is about to wait for its end.
+type watchedContext struct {
+	context.Context
+	onWait func()
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.onWait()
+	return c.Context.Done()
 }

@@ -31,6 +31,9 @@ const NO_REACTION = "Its server has not reacted. It may be stalled, be no regist
  */
 /** @typedef {(text: string) => void} Say */
 
+/** @type {Map<string, symbol>} the latest change of each instance whose outcome is awaited, by path */
+const latestChanges = new Map();
+
 /**
  * Returns the buttons of an instance by the names of their columns. An instance that is drained only with its host has both.
  * @param {Instance} instance
@@ -74,7 +77,8 @@ async function drain(instance, all, say) {
   if (!change) return;
   const replaced = change.ended.length > 0 ? ` Replaced: ${describeDrains(change.ended, Date.now())}.` : "";
   const late = `${path} is not drained yet, and its mark stays.`;
-  say((await awaitServer(path, { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` }, late)) + replaced);
+  const outcomes = { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` };
+  await sayUnlessOutdated(path, awaitServer(path, outcomes, late), (text) => say(text + replaced));
 }
 
 /**
@@ -97,11 +101,26 @@ async function undrain({ path, drains, asOf }, say) {
   if (!change) return;
   const ended = change.ended.length > 0 ? ` Ended: ${describeDrains(change.ended, Date.now())}.` : "";
   if (change.kept.length > 0) {
-    say(`${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`);
+    await sayUnlessOutdated(path, `${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`, say);
     return;
   }
   const outcomes = { listed: `${path} is listed.`, unhealthy: `${path} is not drained, but unhealthy.`, missing: `${path} is not drained, and no server is registered.` };
-  say((await awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`)) + ended);
+  await sayUnlessOutdated(path, awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`), (text) => say(text + ended));
+}
+
+/**
+ * Waits for the outcome of a change of an instance, and shows it unless the user has changed that instance again meanwhile.
+ * @param {string} path
+ * @param {string | Promise<string>} outcome
+ * @param {Say} say
+ */
+export async function sayUnlessOutdated(path, outcome, say) {
+  const change = Symbol(path);
+  latestChanges.set(path, change);
+  const text = await outcome;
+  if (latestChanges.get(path) !== change) return;
+  latestChanges.delete(path);
+  say(text);
 }
 
 /**

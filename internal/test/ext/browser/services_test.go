@@ -205,3 +205,21 @@ func (d *dailyWork) drainInstances() {
 	d.doozer("user", "rule", user, "read", "/services/db/2")
 	b.until(texts("#services button"), []any{"Drain"})
 }
+
+// A drain waits for its server. Its late outcome must not replace that of a later change of the same instance.
+func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
+	t.Parallel()
+	d := startDailyWork(t)
+	b := d.logIn(d.User.Secret, 1280)
+	b.eval(`!!import(location.origin + "/static/drain.js").then(async ({ sayUnlessOutdated }) => {
+		const said = [], say = (text) => said.push(text);
+		let react;
+		const server = new Promise((resolve) => { react = resolve; });
+		const drains = ["a", "b"].map((name) => sayUnlessOutdated(name, server.then(() => name + " is drained"), say));
+		await sayUnlessOutdated("a", "a is listed", say);
+		react();
+		await Promise.all(drains);
+		window.said = said;
+	})`)
+	b.until("window.said ?? []", []any{"a is listed", "b is drained"})
+}

@@ -91,12 +91,13 @@ func (s *shell) inRepository(name string) string {
 }
 
 // tryReadme types the watch in the background. It starts at the present revision, because the write
-// could overtake it.
+// could overtake it. The revision is read first: the shell expands a background command only later.
 func tryReadme(s *shell) {
 	all := steps(readFile(s.t, repository+"README.md"))
 	assert.Equal(s.t, 2, len(all), all)
 	watch, put := all[0], all[1]
-	fromNow := strings.Replace(watch.command, " /", " -r $(./bin/doozer rev) /", 1)
+	s.do(step{command: "REV=$(./bin/doozer rev)"})
+	fromNow := strings.Replace(watch.command, " /", " -r $REV /", 1)
 	s.do(step{command: fromNow + " >readme.log 2>&1 & WATCH=$!"})
 	s.do(put)
 	s.do(step{"cat readme.log", "/message " + strings.TrimSpace(put.shows) + " set 12\nhello, world"})

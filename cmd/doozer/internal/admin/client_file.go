@@ -111,7 +111,7 @@ func (c *userChange) saveWithClientFile(ctx context.Context, secret string, save
 	switch {
 	case err == nil:
 		return nil
-	case c.mayBeSaved:
+	case errors.Is(err, client.ErrOutcomeUnknown):
 		return fmt.Errorf("%w; the client file %s was kept, and is valid if the change was made", err, c.saveTo)
 	}
 	_ = os.Remove(c.saveTo) // the cluster has not stored the file's secret

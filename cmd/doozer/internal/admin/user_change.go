@@ -28,8 +28,6 @@ type userChange struct {
 	secretFile string
 	saveTo     string
 	urls       string
-
-	mayBeSaved bool // the last write may have succeeded
 }
 
 const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<permission> <glob>]... | " +
@@ -335,9 +333,11 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	}
 
 	_, err := c.inv.Writer().Set(ctx, path, u.Rev, text)
-	c.mayBeSaved = !errors.Is(err, client.ErrRevMismatch) && !errors.Is(err, client.ErrPermission)
 	if errors.Is(err, client.ErrOutcomeUnknown) { // find out the outcome, or a new secret might be lost
 		_, err = c.inv.Writer().Settle(ctx, path, u.Rev, text)
+	}
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return err // an unknown outcome can also match ErrRevMismatch, although the write may have happened
 	}
 	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
 		hint := `"doozer user rule %[2]s" changes its rules`

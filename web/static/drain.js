@@ -31,7 +31,7 @@ const NO_REACTION = "Its server has not reacted. It may be stalled, be no regist
  */
 /** @typedef {(text: string) => void} Say */
 
-/** @type {Map<string, symbol>} the latest change of each instance whose outcome is awaited, by path */
+/** @type {Map<string, symbol>} the latest change that the user has made to each instance, by path */
 const latestChanges = new Map();
 
 /**
@@ -73,12 +73,13 @@ async function drain(instance, all, say) {
   const action = isLast ? "Drain the last instance" : "Drain the instance";
   if (!(await confirmAction({ question: `Take ${path} out of rotation?`, details, action, field, reason }))) return;
 
-  const change = await changeDrains("POST", path, { ttl: ttl.value, force: isLast ? "1" : "" }, reason, say);
+  const report = beginChange(path, say);
+  const change = await changeDrains("POST", path, { ttl: ttl.value, force: isLast ? "1" : "" }, reason, report);
   if (!change) return;
   const replaced = change.ended.length > 0 ? ` Replaced: ${describeDrains(change.ended, Date.now())}.` : "";
   const late = `${path} is not drained yet, and its mark stays.`;
   const outcomes = { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` };
-  await sayUnlessOutdated(path, awaitServer(path, outcomes, late), (text) => say(text + replaced));
+  report((await awaitServer(path, outcomes, late)) + replaced);
 }
 
 /**
@@ -96,31 +97,32 @@ async function undrain({ path, drains, asOf }, say) {
   const question = staying.length > 0 ? `End one drain of ${path}?` : `Put ${path} back into rotation?`;
   if (!(await confirmAction({ question, details, action: "Undrain the instance" }))) return;
 
+  const report = beginChange(path, say);
   // The drain by name may have ended meanwhile, and the user has not agreed to end that of a host.
-  const change = await changeDrains("DELETE", path, { "keep-hosts": named.length > 0 ? "1" : "" }, new Reason(), say);
+  const change = await changeDrains("DELETE", path, { "keep-hosts": named.length > 0 ? "1" : "" }, new Reason(), report);
   if (!change) return;
   const ended = change.ended.length > 0 ? ` Ended: ${describeDrains(change.ended, Date.now())}.` : "";
   if (change.kept.length > 0) {
-    await sayUnlessOutdated(path, `${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`, say);
+    report(`${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`);
     return;
   }
   const outcomes = { listed: `${path} is listed.`, unhealthy: `${path} is not drained, but unhealthy.`, missing: `${path} is not drained, and no server is registered.` };
-  await sayUnlessOutdated(path, awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`), (text) => say(text + ended));
+  report((await awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`)) + ended);
 }
 
 /**
- * Waits for the outcome of a change of an instance, and shows it unless the user has changed that instance again meanwhile.
+ * Records that the user changes an instance. Returns a function that shows the progress and the outcome of this change,
+ * until the user changes the instance again.
  * @param {string} path
- * @param {string | Promise<string>} outcome
  * @param {Say} say
+ * @returns {Say}
  */
-export async function sayUnlessOutdated(path, outcome, say) {
+function beginChange(path, say) {
   const change = Symbol(path);
   latestChanges.set(path, change);
-  const text = await outcome;
-  if (latestChanges.get(path) !== change) return;
-  latestChanges.delete(path);
-  say(text);
+  return (text) => {
+    if (latestChanges.get(path) === change) say(text);
+  };
 }
 
 /**

@@ -206,20 +206,38 @@ func (d *dailyWork) drainInstances() {
 	b.until(texts("#services button"), []any{"Drain"})
 }
 
-// A drain waits for its server. Its late outcome must not replace that of a later change of the same instance.
+// A drain waits for its server. Its late outcome must not replace that of a later change of the same instance,
+// even if that change fails. The test answers the page's requests itself, and holds back the servers' states.
 func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
 	t.Parallel()
 	d := startDailyWork(t)
 	b := d.logIn(d.User.Secret, 1280)
-	b.eval(`!!import(location.origin + "/static/drain.js").then(async ({ sayUnlessOutdated }) => {
-		const said = [], say = (text) => said.push(text);
+	b.eval(`!!import(location.origin + "/static/drain.js").then(async ({ drainButtons }) => {
 		let react;
-		const server = new Promise((resolve) => { react = resolve; });
-		const drains = ["a", "b"].map((name) => sayUnlessOutdated(name, server.then(() => name + " is drained"), say));
-		await sayUnlessOutdated("a", "a is listed", say);
+		const servers = new Promise((resolve) => { react = resolve; });
+		const send = window.fetch;
+		window.fetch = async (url, options) => {
+			if (!String(url).includes("slow")) return send(url, options);
+			if (options.method === "GET") return servers.then(() => Response.json({ rev: 1, files: [] }));
+			if (options.method === "DELETE" && String(url).includes("fails")) return Response.json({}, { status: 404 });
+			return Response.json({ ended: [], kept: [] });
+		};
+
+		const last = {}, changes = [];
+		const change = (name, isMarked) => new Promise((hasSpoken) => {
+			const instance = { path: "/slow/" + name, mayDrain: true, isRegistration: true, isMarked, drains: [] };
+			const say = (text) => { last[name] = text; hasSpoken(); };
+			const text = isMarked ? "Undrain" : "Drain";
+			changes.push(Object.values(drainButtons(instance, [], say)).find((one) => one.text === text).act());
+			document.querySelector("dialog.confirm").close("yes");
+		});
+		for (const name of ["stays", "returns", "fails"]) await change(name, false);
+		for (const name of ["returns", "fails"]) await change(name, true);
 		react();
-		await Promise.all(drains);
-		window.said = said;
+		await Promise.all(changes);
+		window.outcomes = Object.values(last).map((text) => text.split(",")[0]);
 	})`)
-	b.until("window.said ?? []", []any{"a is listed", "b is drained"})
+	b.until("window.outcomes ?? []", []any{
+		"/slow/stays is drained", "/slow/returns is not drained", "A node of an older release has answered",
+	})
 }

@@ -40,8 +40,8 @@ func awaitedFounder(own Reply, members JournalGroup, free map[string]string, rep
 // more journals answer than before, because the first node in the order of founders may have been
 // waiting for exactly those journals.
 type TurnTimer struct {
-	start    time.Time // when the timer last started; zero while the node has no majority
-	journals int       // the most journals of nodes without a tree in any round since there was a majority
+	start    time.Time // when the timer last started; zero after a reset
+	journals int       // the most journals of nodes without a tree in any round since the last reset
 }
 
 // Turns returns for how many periods of limits.Turn the timer has run. It first starts the timer over if
@@ -54,9 +54,12 @@ func (t *TurnTimer) Turns(now time.Time, round []Reply, limits Limits) int {
 }
 
 // NoteStep records the step that the node has chosen after a round. It resets the timer if the node has
-// no majority.
+// no majority, unless it waits for nodes that have a tree. Otherwise a founder of an older release, which
+// tries again at once after each failure, could keep a member busy so often that no other turn ever comes.
 func (t *TurnTimer) NoteStep(next StartStep) {
-	if !next.HasMajority() {
+	lacks := next.Obstacle.Lacks
+	awaitsTrees := lacks != nil && len(lacks.Running) > 0
+	if !next.HasMajority() && !awaitsTrees {
 		*t = TurnTimer{}
 	}
 }

@@ -39,6 +39,8 @@ func TestTurnTimer(t *testing.T) {
 	assert.Equal(t, 0, turnsAt(4, 3))
 	assert.Equal(t, 1, turnsAt(5, 2))
 	assert.Equal(t, 2, turnsAt(6, 3)) // a node that comes and goes delays the others once
+	timer.NoteStep(WaitFor(Obstacle{Lacks: &Shortage{Running: []string{"B"}}}))
+	assert.Equal(t, 3, turnsAt(7, 3)) // nor does a cluster that never begins start the turns over
 	timer.NoteStep(WaitFor(Obstacle{Lacks: new(Shortage)}))
-	assert.Equal(t, 0, turnsAt(7, 2))
+	assert.Equal(t, 0, turnsAt(8, 2))
 }

@@ -20,6 +20,12 @@ func TestRoomGauge(t *testing.T) {
 	assert.Equal(t, []int64{90, 90, 90, 90, 90, 10, 50}, rooms)
 }
 
+func TestRoomStep(t *testing.T) {
+	assert.Equal(t, int64(1<<20), roomStep(1<<30))
+	assert.Equal(t, int64(32<<10+1), roomStep(2<<20))
+	assert.Equal(t, int64(1), roomStep(1))
+}
+
 // A journal that saves nothing still reports that its disk has become full, or has room again.
 func TestStalledJournalReportsItsRoom(t *testing.T) {
 	s := newSavedReport("J")

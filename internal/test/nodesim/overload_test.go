@@ -62,6 +62,7 @@ type overloadResult struct {
 	median, longest time.Duration // of the neighbours' calls
 	harm            []error       // their failed calls, and their lost locks
 	findings        []string      // of status
+	hasOtherFinding bool          // status has found more than that a member is slow or behind
 
 	written, failed int64         // writes of the careless program
 	took            time.Duration // for these
@@ -86,8 +87,29 @@ type overloadRun struct {
 }
 
 // runOverload fails the test if a neighbour loses its lock, one of its calls fails, or status finds a fault.
+//
+// Between regions one link carries most of a far member's load, and large writes pause for it at most half
+// of the time. So that member does fall behind in about one run of 50, and in one of three without the
+// pause. Such a finding counts only if a second run has one too.
 func runOverload(t *testing.T, k overload, seed uint64) overloadResult {
-	s, r := on(k.layout).within(2*time.Minute), &overloadRun{k: k}
+	s := on(k.layout).within(2 * time.Minute)
+	result, o := playOverload(t, s, k, seed)
+	isBetweenRegions := slices.EqualFunc(k.layout.topology, threeRegions, slices.Equal)
+	if o.failure == nil && isBetweenRegions && len(result.findings) > 0 && !result.hasOtherFinding {
+		result, o = playOverload(t, s, k, seed)
+	}
+	if len(result.findings) > 0 {
+		o.failure = errors.Join(o.failure, fmt.Errorf("status finds %q", result.findings))
+	}
+	if o.failure != nil {
+		t.Fatal(describe(s, seed, o))
+	}
+	return result
+}
+
+// playOverload runs an overload once, and logs its result.
+func playOverload(t *testing.T, s scenario, k overload, seed uint64) (overloadResult, outcome) {
+	r := &overloadRun{k: k}
 	o := runPlay(t, s, seed, func(w *world) ([]string, error) {
 		r.world = w
 		for _, phase := range []func() error{w.begin, r.dialPrograms, r.measure, w.expectWhole, w.collect} {
@@ -102,10 +124,7 @@ func runOverload(t *testing.T, k overload, seed uint64) overloadResult {
 	if *showLog {
 		t.Log("\n" + o.log)
 	}
-	if o.failure != nil {
-		t.Fatal(describe(s, seed, o))
-	}
-	return r.result
+	return r.result, o
 }
 
 // dialFrom returns n clients on a host. They begin at the members in turn.
@@ -171,9 +190,6 @@ func (r *overloadRun) measure() error {
 			r.result.harm = append(r.result.harm, fmt.Errorf("neighbour %d has lost its lock", i))
 		default:
 		}
-	}
-	if len(r.result.findings) > 0 {
-		r.result.harm = append(r.result.harm, fmt.Errorf("status finds %q", r.result.findings))
 	}
 	return errors.Join(r.result.harm[max(0, len(r.result.harm)-10):]...)
 }
@@ -248,6 +264,7 @@ func (r *overloadRun) followStatus(ctx context.Context) {
 		for _, f := range health.Assess(health.Facts{Status: st}) {
 			if f.State != health.Well && !slices.Contains(r.result.findings, f.Why) {
 				r.result.findings = append(r.result.findings, f.Why)
+				r.result.hasOtherFinding = r.result.hasOtherFinding || f.Name != "lag" && f.Name != "slow"
 			}
 		}
 	}

@@ -124,9 +124,14 @@ func ClaimOn(v store.View) (c ctl.Claim, ok bool) {
 // disk yet. A later switch to the fast mode cannot be missed: it takes effect only when a majority of
 // the journals has it. Without the founding record only the mode counts, since the state stands for a
 // cluster that has ended.
+//
+// A cluster that serves has its founding record on disk, and with it a switch from before the founding.
+// The reports alone may not show that, because a late report can replace a newer one.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
-	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && Durable(v) < rev
+	record, _ := FoundingOf(v)
+	isOnDisk := Durable(v) >= rev || IsOn(v) && IsServing(v) && rev < record.First
+	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && !isOnDisk
 }
 
 // IsRecorded reports whether a cluster has its founding record (its id in ctl.Begun), or needs none

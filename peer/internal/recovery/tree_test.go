@@ -63,6 +63,14 @@ func TestStateOf(t *testing.T) {
 	assert.T(t, !IsRecorded(unmarked))
 }
 
+// The report of A is a late one, about the previous cluster.
+func TestModeFromBeforeFoundingIsOnDisk(t *testing.T) {
+	files := []string{ctl.Durable, "true", ctl.ID, "ID2", ctl.Journals, "A", ctl.Saved + "/A", "1 ID0"}
+	assert.T(t, isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2")...)))
+	assert.T(t, !isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2 serving")...)))
+	assert.T(t, isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2 serving", ctl.Durable, "true")...)))
+}
+
 func TestIsServing(t *testing.T) {
 	begun := "ID0 ID2 1"
 	files := []string{ctl.ID, "ID2", ctl.Journals, "A", ctl.Begun, begun}

@@ -263,6 +263,9 @@
 //     quorum without that node has to agree on it, because a new id inherits no votes.
 //   - The times for which a node waits grow with those of its handshakes (limits.go).
 //
+// There is no such bound next to several nodes up to 1.3.0 that reach only a part of the majority. One of
+// them can keep founding clusters that another gives up, until they are stopped or upgraded.
+//
 // Restores and forced quorums have one founder, and wait for it. An operator is present there.
 //
 // A late node that waits until a recovered cluster serves cannot stand in for a founding member whose

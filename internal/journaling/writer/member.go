@@ -29,8 +29,9 @@ type member struct {
 	damage error     // the journal's damage, if the node rejects the journal because of it
 	gauge  roomGauge
 
-	own     int64 // the size of the journal's files without the reserve, in bytes
-	ownPace idlePace
+	own       int64 // the size of the journal's files without the reserve, in bytes
+	freeAtOwn int64 // the disk's free bytes at the time when own was measured
+	ownPace   idlePace
 }
 
 // dialPause is the time between two attempts to reach the node. It is short, because its cluster

@@ -4,10 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/memdisk"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
+	"github.com/ha/doozer/journal"
 )
 
 // A low measurement counts only if it lasts, and a high one at once.
@@ -20,10 +23,22 @@ func TestRoomGauge(t *testing.T) {
 	assert.Equal(t, []int64{90, 90, 90, 90, 90, 10, 50}, rooms)
 }
 
-func TestRoomStep(t *testing.T) {
-	assert.Equal(t, int64(1<<20), roomStep(1<<30))
-	assert.Equal(t, int64(32<<10+1), roomStep(2<<20))
-	assert.Equal(t, int64(1), roomStep(1))
+// The space of a pruned file counts once, as free space, on a disk of any size.
+func TestPruneAddsNoRoom(t *testing.T) {
+	for _, size := range []int64{2 * mb, 1000 * mb} {
+		size += roomStep / 2 // so the prune stays within one step
+		disk := memdisk.New(1)
+		disk.SetCapacity(size)
+		m := &member{follower: compactorOn(t, disk, new(time.Duration)).follower}
+		m.saved = newSavedReport("J")
+		saveSnapshotOn(t, m.storage, 100, roomStep/4)
+		m.measureRoom()
+
+		assert.Equal(t, nil, m.storage.FS().Remove(journal.SnapshotPath(memoryDir, 100)))
+		m.measureRoom()
+		_, _, room := m.saved.take()
+		assert.T(t, roomFor(size-fewBytes) < room && room <= roomFor(size), room, size)
+	}
 }
 
 // A journal that saves nothing still reports that its disk has become full, or has room again.

@@ -274,12 +274,12 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 	if c.saveTo != "" {
 		err = c.saveWithClientFile(ctx, u.Name+":"+plain, func() error { return c.saveAndWarn(ctx, u) })
 		if err != nil || c.saveTo == "-" {
-			return err
+			return c.explainLostSecret(u, err)
 		}
 		return c.inv.PrintLine(newUserInfo(u), "wrote the client file of %s to %s", u.Name, c.saveTo)
 	}
 	if err := c.saveAndWarn(ctx, u); err != nil {
-		return err
+		return c.explainLostSecret(u, err)
 	}
 	object := struct {
 		User   string `json:"user"`
@@ -287,6 +287,18 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		Secret string `json:"secret"`
 	}{u.Name, entry.ID, plain}
 	return c.inv.PrintLine(object, "%s:%s", u.Name, plain)
+}
+
+// explainLostSecret adds the next step to err if the cluster may have stored a secret of which no file has
+// a copy. It returns other errors unchanged.
+func (c *userChange) explainLostSecret(u *rights.User, err error) error {
+	hasCopy := c.secretFile != "" || c.saveTo != "" && c.saveTo != "-"
+	if hasCopy || !errors.Is(err, client.ErrOutcomeUnknown) {
+		return err
+	}
+	return fmt.Errorf(`%[1]w; if "doozer user list %[2]s" shows the secret %[3]s, that secret is lost: `+
+		`"doozer user secret %[2]s" adds another one, and "doozer user secret %[2]s remove %[3]s" removes it`,
+		err, u.Name, u.Secrets[len(u.Secrets)-1].ID)
 }
 
 // newSecret returns a random secret, or the one in the file of -secret.

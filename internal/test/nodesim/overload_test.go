@@ -89,8 +89,8 @@ type overloadRun struct {
 // runOverload fails the test if a neighbour loses its lock, one of its calls fails, or status finds a fault.
 //
 // Between regions one link carries most of a far member's load, and large writes pause for it at most half
-// of the time. So that member does fall behind in about one run of 50, and in one of three without the
-// pause. Such a finding counts only if a second run has one too.
+// of the time. So that member occasionally does fall behind, and status rightly reports it. Such a finding
+// counts only if a second run has one too.
 func runOverload(t *testing.T, k overload, seed uint64) overloadResult {
 	s := on(k.layout).within(2 * time.Minute)
 	result, o := playOverload(t, s, k, seed)

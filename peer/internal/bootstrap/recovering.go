@@ -38,8 +38,8 @@ type ownState struct {
 	journal  string            // the id of the journal, also while it is read; "": none
 	decision recovery.Decision // the operator's current decision, if any
 	// turns is how long this node has waited for a founder, in units of recovery.Limits.Turn. The wait
-	// counts only while enough nodes answer for a recovery. After enough turns, this node founds the
-	// cluster itself.
+	// begins when enough nodes answer for a recovery. After enough turns, this node founds the cluster
+	// itself.
 	turns  int
 	failed bool // the process has tried to found a cluster, and has not served since
 

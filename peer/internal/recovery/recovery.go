@@ -142,8 +142,8 @@ type Reply struct {
 
 	// Decision, Turns and Failed are set only in a node's reply to itself.
 	Decision Decision
-	// Turns is for how many periods of Limits.Turn enough nodes have answered for a recovery. It decides
-	// when this node stands in as the founder: see TurnTimer.
+	// Turns is for how many periods of Limits.Turn this node has waited for a founder. It decides when this
+	// node stands in as the founder: see TurnTimer.
 	Turns  int
 	Failed bool // the process has tried to found a cluster, and has not served since
 

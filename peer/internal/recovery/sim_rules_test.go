@@ -69,6 +69,33 @@ func TestRecoverySimulated(t *testing.T) {
 	assert.T(t, modeltest.IsReplay() || served > runs/2 && changes > runs/20, served, changes)
 }
 
+// Two of five members wait for a long time next to a survivor. That wait uses up no turns, so only one
+// node founds a cluster when the survivor restarts. A spare leaves before that, so that no more journals
+// answer than earlier.
+func TestWaitWithoutMajorityUsesNoTurns(t *testing.T) {
+	testenv.SkipIfRace(t)
+	for seed := range uint64(10) {
+		w := newSimWorld(seed, simPlan{slots: 5, hosts: 6, diskTime: 20, changeTime: 1, jump: 1, alpha: 100, mode: "false"})
+		w.calm = true
+		a, b, c, spare := w.hosts[0], w.hosts[1], w.hosts[2], w.hosts[5]
+		w.wait()
+		w.off(w.hosts[1:]...)
+		w.on(b, c, spare)
+		w.wait()
+		w.off(spare)
+		w.wait()
+		assert.Equal(t, 0, w.clusters)
+
+		w.off(a)
+		w.on(a)
+		allServe := func() bool { return isServing(a) && isServing(b) && isServing(c) }
+		w.until(allServe)
+		if w.failed != nil || !allServe() || w.clusters != 1 {
+			t.Fatalf("seed %d: %d clusters were founded, want one that serves: %v\n%s", seed, w.clusters, w.failed, w.log())
+		}
+	}
+}
+
 // The power is cut when recovery has just been turned on, and no journal has the first group yet.
 // The cluster continues if all nodes are there, and waits if one is missing.
 func TestTurnedOnDuringPowerCut(t *testing.T) {

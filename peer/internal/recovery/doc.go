@@ -171,8 +171,9 @@
 // free process is next to that journal, it sends its state with each handshake. If another survivor is,
 // it has applied the value, and the first survivor decides when it has applied as much. The value true
 // counts in a state that also has the reports of a majority: every write before it is in that state, or
-// durable. A survivor knows the others as of the time Limits.Present. So a change of the mode needs that
-// time until this argument holds for it.
+// durable. It also counts in a recovered cluster that has inherited it, by rule 6. A survivor knows the
+// others as of the time Limits.Present. So a change of the mode needs that time until this argument holds
+// for it.
 //
 // # Two clusters
 //

@@ -125,12 +125,13 @@ func ClaimOn(v store.View) (c ctl.Claim, ok bool) {
 // the journals has it. Without the founding record only the mode counts, since the state stands for a
 // cluster that has ended.
 //
-// A cluster that serves has its founding record on disk, and with it a switch from before the founding.
-// The reports alone may not show that, because a late report can replace a newer one.
+// A recovered cluster gets its founding record only when its first commit is durable (rule 6). So a mode
+// that it has inherited (rev < record.First) is on disk. The reports alone may not show that, because a
+// late report can replace a newer one.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
 	record, _ := FoundingOf(v)
-	isOnDisk := Durable(v) >= rev || IsOn(v) && IsServing(v) && rev < record.First
+	isOnDisk := Durable(v) >= rev || IsOn(v) && rev < record.First
 	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && !isOnDisk
 }
 

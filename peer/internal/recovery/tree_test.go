@@ -66,9 +66,10 @@ func TestStateOf(t *testing.T) {
 // The report of A is a late one, about the previous cluster.
 func TestModeFromBeforeFoundingIsOnDisk(t *testing.T) {
 	files := []string{ctl.Durable, "true", ctl.ID, "ID2", ctl.Journals, "A", ctl.Saved + "/A", "1 ID0"}
-	assert.T(t, isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2")...)))
-	assert.T(t, !isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2 serving")...)))
-	assert.T(t, isFast(treeOf(t, append(files, ctl.Begun, "ID0 ID2 2 serving", ctl.Durable, "true")...)))
+	for _, record := range []string{"ID0 ID2 2", "ID0 ID2 2 serving"} {
+		assert.T(t, !isFast(treeOf(t, append(files, ctl.Begun, record)...)), record)
+		assert.T(t, isFast(treeOf(t, append(files, ctl.Begun, record, ctl.Durable, "true")...)), record)
+	}
 }
 
 func TestIsServing(t *testing.T) {

@@ -13,7 +13,8 @@ package consensus
 //     dead member costs one pause, and nothing after it (TestDeadMemberIsFilledAhead). The same holds
 //     for a lagging one: see lag.go.
 //   - A broken link: members relay what they learn to those that do not hear its source. So two members
-//     without a link between them delay no write: see relayValue.
+//     without a link between them delay no write: see relayValue. Each leaves the other's slots to the
+//     members that hear both: see leavesToOthers.
 //   - A member that returns finds its next slots filled. The first REJECT names all of them, and it
 //     continues above them: see sendTaken and nextSlot.
 //   - Any suspicion, also a wrong one, can turn up to alpha/2 entries into nops. Revisions then jump by
@@ -146,10 +147,18 @@ func (m *Machine) fillStalled() {
 	}
 	m.filling.next = m.now + int64(m.cfg.Fill)
 	for _, x := range c.nodes {
-		if x == owner || x.IsSuspect() {
+		if x == owner || x.IsSuspect() && !m.leavesToOthers(x) {
 			m.fillSlots(x, s, to)
 		}
 	}
+}
+
+// leavesToOthers reports whether this node leaves the used slots of x to the members that hear x. It does
+// so if x is behind a broken link, until the log has been stuck for OwnerWait. Otherwise a node with a
+// quick quorum would fill each of these slots before x's nomination has reached anybody. That includes
+// rounds which it opened ahead of use, when x seemed partitioned (TestSlotsBehindBrokenLinkAreFilledLast).
+func (m *Machine) leavesToOthers(x *node) bool {
+	return x.IsOnlyRelayed() && m.now-m.progressAt <= x.OwnerWait()
 }
 
 // fillTimeout returns how long s may stay unlearned before this node fills it. The healthy members take
@@ -239,7 +248,7 @@ func (m *Machine) repeatUnanswered() {
 			continue // the slot is not in use, and its owner is healthy again
 		}
 		m.filling.active = true
-		if m.now-in.sent < m.repeatAfter(in.times, in.coord.cval) {
+		if m.now-in.sent < m.repeatAfter(in.times, in.coord.cval) || m.leavesToOthers(c.owner(s)) {
 			continue
 		}
 		if isPostponed := m.repeatRound(s, in); isPostponed {

@@ -175,3 +175,35 @@ func TestOnlyLostRoundIsReplaced(t *testing.T) {
 	m.Step(c.now, "c", reject)
 	assert.Equal(t, first+3, fill())
 }
+
+// a does not hear e, and its log is stuck. It fills the other slots soon, but leaves those of e to the
+// members that hear e, even if it has opened rounds on them before.
+func TestSlotsBehindBrokenLinkAreFilledLast(t *testing.T) {
+	for _, hasOpenRounds := range []bool{false, true} {
+		c := newCluster(t, 8192, "a", "b", "c", "d", "e")
+		c.pass(200 * time.Millisecond)
+		m := c.ms["a"]
+		isStuck, invited := false, map[ID]bool{} // the owners of the slots in a's INVITEs
+		c.drop = func(from, to ID, msg *Message) bool {
+			if from == "a" && msg.Kind == Invite {
+				invited[m.configs.at(msg.Lo).owner(msg.Lo).id] = true
+			}
+			return from+to == "ae" || from+to == "ea" || isStuck && (from == "a" || to == "a") && msg.Kind.ranged()
+		}
+		c.pass(3 * time.Second)
+
+		isStuck = true
+		if hasOpenRounds {
+			m.fillSlots(m.byID["e"], m.win.lo, m.win.lo+100)
+			c.run()
+		}
+		clear(invited)
+		for key := range uint64(3) {
+			c.propose("a", key+1)
+		}
+		c.pass(time.Second)
+		assert.T(t, len(invited) > 0 && !invited["e"], hasOpenRounds, invited)
+		c.pass(time.Second)
+		assert.T(t, invited["e"], hasOpenRounds, invited)
+	}
+}

@@ -250,6 +250,7 @@ func (m *Machine) onNominate(x *node, msg *Message) {
 		x.wantSkip = true
 		if msg.Round == 1 {
 			x.nominatedAt = m.now
+			m.answerLostSlot(x, msg.Lo)
 		}
 	}
 
@@ -301,6 +302,16 @@ func (m *Machine) sendVote(x *node, s int64, in *instance, c *config) {
 func (m *Machine) sendReject(x *node, s int64, in *instance, r int64) {
 	m.send(x, Message{Kind: Reject, Lo: s, Hi: s + 1, Round: in.promise(), VRound: r})
 	if r == 1 {
+		m.sendTaken(x, s)
+	}
+}
+
+// answerLostSlot calls sendTaken if x has nominated a mutation at s, and this node has already applied a nop
+// there. That is needed only next to a broken link, since the filler otherwise tells x which slots it has
+// filled. Without this answer, a slow x would try one such slot after the other, and under load be late at
+// each (TestSlowMemberBehindBrokenLinkWrites).
+func (m *Machine) answerLostSlot(x *node, s int64) {
+	if m.log.floor < s && s <= m.applied && m.detector.HasBrokenLink() && m.log.bytesIn(s, s+1) == 0 {
 		m.sendTaken(x, s)
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"testing"
@@ -85,6 +86,51 @@ func TestBrokenLinkOnSlowNetworkFailsNoWrite(t *testing.T) {
 				}
 			}
 			return true
+		})
+		if res.Err != nil {
+			t.Error(res.Err)
+		}
+	}
+}
+
+// The filler has a quick quorum, and no link to a slow member. All members that hear the slow one need it or
+// a second slow one for their quorums, so none finds it far. The filler fills its slots ahead of use when
+// the faults begin, and then keeps writing. The slow member has to learn from the others which slots it
+// has lost.
+func TestSlowMemberBehindBrokenLinkWrites(t *testing.T) {
+	testenv.SkipIfShort(t)
+	for seed := range uint64(4) {
+		p := drawLasting(seed)
+		p.Members, p.Extra, p.Alpha = 7, 0, consensus.DefaultAlpha
+		res := p.runSchedule(nil, func(c *Cluster) bool {
+			byID := slices.SortedFunc(slices.Values(c.nodes), func(x, y *node) int { return cmp.Compare(x.id, y.id) })
+			filler, slow, leaf, dead := byID[0], byID[1:3], byID[3], byID[4]
+			part := func(x, y *node) {
+				c.cutLink(x, y)
+				c.disconnect(x.index, y.index, ms)
+			}
+			c.killNode(dead, true)
+			part(filler, slow[0])
+			for _, n := range byID {
+				for _, far := range slow {
+					if n != far {
+						c.slowLink(n.index, far.index, lag{200 * ms, 200 * ms})
+					}
+				}
+				if n != leaf && n != filler {
+					part(leaf, n) // so the leaf completes only the filler's quorum
+				}
+			}
+
+			var keepWriting func()
+			keepWriting = func() {
+				c.after(30*ms, keepWriting)
+				c.writeRegister(filler)
+			}
+			keepWriting()
+			c.run(c.now+settleTime, nil)
+			c.checkServing(slow[:1], serveTime)
+			return c.err == nil
 		})
 		if res.Err != nil {
 			t.Error(res.Err)

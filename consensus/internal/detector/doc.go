@@ -64,8 +64,8 @@
 //	to repeat a message           1.25 RTT                                fill / 4
 //	for another member's round    2.5 RTT                                 fill / 2
 //	for an owner's entry          2.5 RTT                                 fill
-//	if it is far, and only        2.5 times 8 fill
-//	others have heard it for 2.2 s
+//	if only others have heard it  2.5 times 8 fill
+//	for 2.2 s
 //	if it is suspect, and others  fill; while its link lasts, also the    fill
 //	do not relay its entries      doubt, and a base RTT above 9 ms
 //

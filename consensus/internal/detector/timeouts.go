@@ -72,17 +72,23 @@ func (p *Peer) isRelayed() bool {
 	return !p.partitioned.active && (p.IsHeard() || p.silence() > p.d.Waits().Answer)
 }
 
+// IsOnlyRelayed reports whether p is connected to a quorum, but this node has not heard it for
+// LastingTime. This node then cannot measure how long p's messages take. The other members' paces do not
+// show that either: p is not far for a member whose nearest quorum needs it.
+func (p *Peer) IsOnlyRelayed() bool {
+	return p != p.d.self && p.isRelayed() && p.silence() > p.d.LastingTime()
+}
+
 // OwnerWait returns how long to wait for an entry that p owns before filling it. A suspect member in
 // another region that is still linked, and whose entries are not relayed, gets at least Config.Fill
 // plus one round trip, which is what a lost packet costs. Filling too early would cost two round
 // trips.
 //
-// If the link to p is broken, this node cannot measure how far p is. If others report p as far, this
-// node waits long enough to leave the filling to them. Otherwise it would fill each of p's entries
-// before another member has relayed the entry.
+// If p is only relayed, this node waits long enough to leave the filling to the members that hear p.
+// Otherwise it could fill each of p's entries before p's nomination has reached anybody.
 func (p *Peer) OwnerWait() int64 {
 	switch {
-	case p.isRelayed() && p.silence() > p.d.LastingTime() && p.Pace() > Quick && p != p.d.self:
+	case p.IsOnlyRelayed():
 		return max(p.d.Waits().Answer, maxBaseRTT*p.d.fill/2*5)
 	case !p.IsSuspect() || p.isRelayed():
 		return p.d.Waits().Answer

@@ -15,9 +15,10 @@ import (
 // Other programs change the free space, and no event reports that.
 const measureEvery = time.Second
 
-// roomStep is the loss of free space, in bytes, that makes the writer measure its own files again at
-// once. Smaller losses happen all the time if logs share the disk.
-const roomStep = 1 << 20
+// roomStep returns a number of bytes. When the free space falls below a multiple of it, the writer measures
+// its own files again at once. Smaller losses happen all the time if logs share the disk. The reported room
+// can be wrong by a part of the step meanwhile, so a small disk has a smaller step.
+func roomStep(diskSize int64) int64 { return min(1<<20, 1+diskSize/64) }
 
 // roomFor returns the size of the largest tree for a journal that can use usable bytes of its disk. The
 // tree and its changes may take half of them (space.go), and an eighth is left for the changes.
@@ -41,9 +42,9 @@ func (m *member) measureRoom() {
 	if err != nil || size == 0 {
 		return
 	}
-	// The journal's size cannot have changed much unless the free space has. Any gain of free space may
-	// come from a prune, and the pruned files must not count twice.
-	if m.ownPace.isDue(free/roomStep) || free > m.freeAtOwn {
+	// The journal's size cannot have changed much unless the free space has. A gain of free space since
+	// own was measured may come from a prune, and the pruned files must not count twice.
+	if m.ownPace.isDue(free/roomStep(size)) || free > m.freeAtOwn {
 		own, _, err := m.folderBytes()
 		if err != nil {
 			m.ownPace = idlePace{}

@@ -23,21 +23,28 @@ func TestRoomGauge(t *testing.T) {
 	assert.Equal(t, []int64{90, 90, 90, 90, 90, 10, 50}, rooms)
 }
 
-// The space of a pruned file counts once, as free space, on a disk of any size.
-func TestPruneAddsNoRoom(t *testing.T) {
-	for _, size := range []int64{2 * mb, 1000 * mb} {
-		size += roomStep / 2 // so the prune stays within one step
+// The journal's own writes and prunes hardly change its room, on a disk of any size.
+func TestOwnFilesKeepRoom(t *testing.T) {
+	for _, size := range []int64{2*mb + mb/2, 1000*mb + mb/2} { // the free space passes no multiple of 1 MB
 		disk := memdisk.New(1)
 		disk.SetCapacity(size)
 		m := &member{follower: compactorOn(t, disk, new(time.Duration)).follower}
 		m.saved = newSavedReport("J")
-		saveSnapshotOn(t, m.storage, 100, roomStep/4)
-		m.measureRoom()
+		checkRoom := func() {
+			t.Helper()
+			for range len(m.gauge) {
+				m.measureRoom()
+			}
+			_, _, room := m.saved.take()
+			assert.T(t, roomFor(size-size/64) < room && room <= roomFor(size), room, size)
+		}
 
+		saveSnapshotOn(t, m.storage, 100, mb/4)
+		checkRoom()
 		assert.Equal(t, nil, m.storage.FS().Remove(journal.SnapshotPath(memoryDir, 100)))
-		m.measureRoom()
-		_, _, room := m.saved.take()
-		assert.T(t, roomFor(size-fewBytes) < room && room <= roomFor(size), room, size)
+		checkRoom()
+		saveSnapshotOn(t, m.storage, 101, mb/4)
+		checkRoom()
 	}
 }
 

@@ -153,10 +153,10 @@ func (m *Machine) fillStalled() {
 	}
 }
 
-// leavesToOthers reports whether this node leaves the used slots of x to the members that hear x. It does
-// so if x is behind a broken link, until the log has been stuck for OwnerWait. Otherwise a node with a
-// quick quorum would fill each of these slots before x's nomination has reached anybody. That includes
-// rounds which it opened ahead of use, when x seemed partitioned (TestSlotsBehindBrokenLinkAreFilledLast).
+// leavesToOthers reports whether this node leaves the slots of x to the members that hear x. It does so if
+// x is behind a broken link, until the log has been stuck for OwnerWait. Otherwise a node with a quick
+// quorum would fill each of these slots before x's nomination has reached anybody. It also repeats no
+// round that it opened when x seemed partitioned (TestSlotsBehindBrokenLinkAreFilledLast).
 func (m *Machine) leavesToOthers(x *node) bool {
 	return x.IsOnlyRelayed() && m.now-m.progressAt <= x.OwnerWait()
 }

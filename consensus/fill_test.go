@@ -207,3 +207,27 @@ func TestSlotsBehindBrokenLinkAreFilledLast(t *testing.T) {
 		assert.T(t, invited["e"], hasOpenRounds, invited)
 	}
 }
+
+// c's slots were filled ahead of use, and its nominations arrive late. b names the filled slots once.
+func TestLateNominationsGetOneList(t *testing.T) {
+	c := newCluster(t, 8192, "a", "b", "c")
+	c.pass(200 * time.Millisecond)
+	c.drop = func(from, to ID, _ *Message) bool { return from == "c" || to == "c" }
+	c.pass(200 * time.Millisecond)
+	c.drop = func(from, to ID, _ *Message) bool { return from+to == "ac" || from+to == "ca" }
+	for key := range uint64(10) {
+		c.propose("a", key+1)
+	}
+	c.pass(time.Second)
+
+	m := c.ms["b"]
+	x, lists := m.byID["c"], 0
+	for s := int64(2); s < 30; s += 3 {
+		before := len(x.out)
+		m.Step(c.now+s, "c", []Message{{Kind: Nominate, Lo: s, Hi: s + 1, Round: 1, Value: []byte("late")}})
+		if len(x.out)-before > 100 {
+			lists++
+		}
+	}
+	assert.Equal(t, 1, lists)
+}

@@ -307,11 +307,17 @@ func (m *Machine) sendReject(x *node, s int64, in *instance, r int64) {
 }
 
 // answerLostSlot calls sendTaken if x has nominated a mutation at s, and this node has already applied a nop
-// there. That is needed only next to a broken link, since the filler otherwise tells x which slots it has
-// filled. Without this answer, a slow x would try one such slot after the other, and under load be late at
-// each (TestSlowMemberBehindBrokenLinkWrites).
+// there. Otherwise a slow x would try its filled slots one after the other, and under load each would
+// already be applied when its NOMINATE arrives (TestSlowMemberBehindBrokenLinkWrites).
+//
+// While no link between members is broken, the filler tells x which slots it has filled. The answer is
+// long, so x gets none for the nominations that it sent before the last answer could arrive.
 func (m *Machine) answerLostSlot(x *node, s int64) {
-	if m.log.floor < s && s <= m.applied && m.detector.HasBrokenLink() && m.log.bytesIn(s, s+1) == 0 {
+	if s > m.applied || s <= m.log.floor || !m.detector.HasBrokenLink() {
+		return
+	}
+	isNop := m.log.bytesIn(s, s+1) == 0
+	if isNop && m.now-x.rejectedAt > m.detector.Waits().Repeat+x.RTT().Usual {
 		m.sendTaken(x, s)
 	}
 }

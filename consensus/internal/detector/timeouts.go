@@ -74,7 +74,7 @@ func (p *Peer) isRelayed() bool {
 
 // IsOnlyRelayed reports whether p is connected to a quorum, but this node has not heard it for
 // LastingTime. This node then cannot measure how long p's messages take. The other members' paces do not
-// show that either: p is not far for a member whose nearest quorum needs it.
+// show that delay: p is not far for a member whose nearest quorum needs it.
 func (p *Peer) IsOnlyRelayed() bool {
 	return p != p.d.self && p.isRelayed() && p.silence() > p.d.LastingTime()
 }

@@ -12,6 +12,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozer/internal/supported"
 )
 
 // number is the release that this source is, or leads to, such as "1.2.3\n".
@@ -51,7 +53,7 @@ func shortVersion(info *debug.BuildInfo) string {
 // versionOfModule returns the version of a build without the Makefile. The go command derives the
 // module's version from tags, so it lags behind the source's version until the release is tagged.
 func versionOfModule(module, source string) string {
-	if slices.Compare(parseNumbers(module), parseNumbers(source)) >= 0 {
+	if slices.Compare(supported.Numbers(module), supported.Numbers(source)) >= 0 {
 		return module
 	}
 
@@ -60,15 +62,6 @@ func versionOfModule(module, source string) string {
 		return source + "-DEV+g" + strings.ReplaceAll(parts[len(parts)-1], "+", ".")
 	}
 	return source + "-DEV"
-}
-
-// parseNumbers returns the three numbers at the start of a version such as v1.2.3-rc.1, or nil.
-func parseNumbers(version string) []int {
-	var major, minor, patch int
-	if _, err := fmt.Sscanf(version, "v%d.%d.%d", &major, &minor, &patch); err != nil {
-		return nil
-	}
-	return []int{major, minor, patch}
 }
 
 // commitDetails returns the commit, its time, and whether files were changed since, as far as the

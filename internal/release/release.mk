@@ -2,8 +2,8 @@
 
 .PHONY: api packages maintenance pack image release version pages static manifests
 
-# The latest release. It has the exported names of all earlier ones, since each passed `make api`.
-RELEASED := 395a9b8f
+# The commit of the latest release.
+RELEASED := $(shell sed -n 's/^const LatestRelease = "\(.\{8\}\).*/\1/p' internal/test/kit/testenv/release.go)
 
 # For the packages and the image. Builds of the same commit are identical.
 NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -23,9 +23,9 @@ TOOLCHAIN   = $(if $(filter $(PATCHED_GO),$(OLDER_GO)),,GOTOOLCHAIN=$(PATCHED_GO
 # The systems of a release. Linux gets all programs and packages, the others get doozer.
 SYSTEMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
 
-# Check that programs written for the released commit still compile with the exported Go names.
+# Check that programs written for the released commit still compile with client and peer/doozertest.
 api:
-	internal/release/api.sh $(RELEASED)
+	$(GO) -C $(EXT) $(TEST) ./api
 
 # Build packages for Debian and Red Hat in bin/packages, and test them. They get the installed Go and the flags of the
 # tests. With PATCHED_GO, everything would be compiled again.

@@ -12,9 +12,25 @@ import (
 	"github.com/ha/doozer/client"
 )
 
+// A new cluster shows from its first change who made that, and when.
+func TestNewClusterHasAuthors(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t, 3)
+	for i := range m.procs {
+		m.on(i)
+	}
+
+	_, nodes := m.together()
+	began := time.Now().Add(-time.Second)
+	rev := set(t, nodes[0].c, "/a:b", client.Missing, "")
+	ev, err := nodes[1].c.Wait(timed(t), "/a:b", rev)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "127.0.0.1", ev.Author)
+	assert.T(t, ev.Time.After(began), ev.Time)
+}
+
 // A cluster that recovers by itself, and one that doozer-backup restores, know who made each file
-// and change, and when. The previous release refuses such a snapshot by its version, and the files
-// get back to it as the manual says.
+// and change, and when.
 func TestAuthorsOutlastTheCluster(t *testing.T) {
 	t.Parallel()
 	const secret = "the secret of all nodes"
@@ -51,17 +67,6 @@ func TestAuthorsOutlastTheCluster(t *testing.T) {
 	assert.Equal(t, 0, status, errs)
 	restored := startNodeOf(t, "doozerd", h.env, "restored", "-restore", snap)
 	assert.Equal(t, want, originsOf(t, restored.c))
-
-	old := startProgram(t, previous(t), nil, "old", "-l", "127.0.0.1:0", "-w", "false", "-restore", snap)
-	old.logged(t, "the format's version is 3, and this program knows 1")
-	released := startNodeOf(t, previous(t), nil, "released")
-	moved := fmt.Sprintf("doozer export /app - | DOOZER_RWSECRET= doozer -a %s import - /app", released.addr)
-	_, errs, status = runs(t, append(h.env, "DOOZER_URI="+restored.addr), "", "sh", "-c", moved)
-	assert.Equal(t, 0, status, errs)
-	expect(t, released.c, "/app/port", "2")
-
-	listed, errs, _ := runs(t, nil, "", "doozer", "-a", released.addr, "find", "-o", "json", "/app/port")
-	assert.T(t, strings.Contains(listed, `"len":1}`), "a node without pages", listed, errs)
 }
 
 // originsOf returns the author and the time of each file below /app.

@@ -34,13 +34,13 @@ type life struct {
 	acked []string
 }
 
-// A cluster of 1.1.0 with its own CA gets a cluster file, and keeps it through all changes. The
-// power fails after each, and no acknowledged write is lost.
+// A cluster of the latest release with its own CA gets a cluster file, and keeps it through all
+// changes. The power fails after each, and no acknowledged write is lost.
 func TestLifeOfACluster(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.NeedsTool(t, "openssl", "curl")
 	t.Parallel()
-	l := &life{t: t, dir: t.TempDir(), old: releasedOrLatest(t, release110), present: []int{0, 1, 2}}
+	l := &life{t: t, dir: t.TempDir(), old: released(t), present: []int{0, 1, 2}}
 	l.setUpByHand()
 	l.startWriter()
 	for _, day := range []func(){l.adopt, l.refuseSetting, l.renameHosts, l.replaceMachines, l.loseFile, l.rotate} {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,14 +9,13 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A leader that ignores SIGTERM is cut off. Its command is dead before the next one begins, also
-// with the oldest nodes that can delay a lock. The lock-delay does not cover a holder that is
-// paused, so an overlap during a stall of the machine proves nothing, and that run is repeated.
+// A leader that ignores SIGTERM is cut off. Its command is dead before the next one begins. The
+// lock-delay does not cover a holder that is paused, so an overlap during a stall of the machine
+// proves nothing, and that run is repeated.
 func TestLockDelay(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
@@ -39,7 +37,7 @@ func replaceCutOffLeader(t *testing.T) (lines string, stalled bool) {
 	addr := freeAddr(t)
 	link := relay.To(t, addr)
 	far := link.Addr()
-	startServing(t, releasedOrLatest(t, secondRelease), nil, "A", "-l", addr, "-advertise", far)
+	startServing(t, "doozerd", nil, "A", "-l", addr, "-advertise", far)
 	writes := filepath.Join(t.TempDir(), "writes")
 	old := startProgram(t, "doozer", nil, "old", "-a", far, "elect", "-lease", "20", "-grace", "8", "/e", "a",
 		"sh", "-c", `trap "" TERM; while echo old >>"$0"; do echo wrote >&2; sleep 0.1; done`, writes)
@@ -55,15 +53,4 @@ func replaceCutOffLeader(t *testing.T) (lines string, stalled bool) {
 	text, err := os.ReadFile(writes)
 	assert.Equal(t, nil, err)
 	return string(text), excuses.stalls.StalledSince(cutAt)
-}
-
-// Nodes of the first release cannot delay a lock. It works as before, with a warning.
-func TestLockWithoutDelay(t *testing.T) {
-	testenv.SkipIfShort(t)
-	t.Parallel()
-	n := startNodeOf(t, released(t, firstRelease), nil, "A")
-	extendLeases(t, n.c)
-	out, err := exec.CommandContext(timed(t), "doozer", "-a", n.addr, "lock", "/l", "true").CombinedOutput()
-	assert.Equal(t, nil, err, string(out))
-	assert.T(t, strings.Contains(string(out), client.ErrNoLockDelay.Error()), string(out))
 }

@@ -19,31 +19,27 @@ func doozerAt(t *testing.T, addr string, args ...string) (out, errs string) {
 	return out, errs
 }
 
-// A node of the last release without reasons writes without them, and doozer says so. It passes on
-// those that a new node has added.
+// A node of the latest release passes on the reasons that a new node has added, and the other way round.
 func TestReasonsInMixedCluster(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
-	old := startNodeOf(t, released(t, release160), nil, "old")
+	old := startNodeOf(t, released(t), nil, "old")
 	next := startNode(t, "new", "-a", old.addr)
 	poll.Until(t, "the tree can have fields", func() bool {
 		format, _ := get(t, next.c, "/ctl/format")
 		return format != "" && format[0] != '0'
 	})
 
-	_, errs := doozerAt(t, old.addr, "put", "-m", "dropped", "/d/a", "1")
-	assert.T(t, strings.Contains(errs, "without its reason"), errs)
-	_, errs = doozerAt(t, next.addr, "put", "-m", "set", "/d/b", "1")
+	_, errs := doozerAt(t, old.addr, "put", "-m", "set", "/d/b", "1")
 	assert.Equal(t, "", errs)
 	_, errs = doozerAt(t, next.addr, "deldir", "-f", "-m", "range", "/d")
 	assert.T(t, !strings.Contains(errs, "reason"), errs)
-	doozerAt(t, next.addr, "put", "-m", "stays", "/e", "1")
 	sameTrees(t, []*node{old, next})
 
-	out, _ := doozerAt(t, next.addr, "log", "-reasons", "/d/b")
-	assert.T(t, strings.Contains(out, ` del /d/b 0 127.0.0.1 "range"`) && strings.Contains(out, `"set"`), out)
-	out, _ = doozerAt(t, old.addr, "log", "-commands", "/d")
-	assert.Equal(t, 3, strings.Count(out, "\n"), out)
+	for _, n := range []*node{old, next} {
+		out, _ := doozerAt(t, n.addr, "log", "-reasons", "/d/b")
+		assert.T(t, strings.Contains(out, ` del /d/b 0 127.0.0.1 "range"`) && strings.Contains(out, `"set"`), out)
+	}
 }
 
 // The journal has the reason for each file of a transaction, when the history no longer has it.

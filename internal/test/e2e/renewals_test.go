@@ -14,17 +14,16 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A cluster of release 1.0.0 saves renewals until all nodes are upgraded and the format is raised.
-// A session outlives that, a restart and a power cut, and all nodes have the same file of it.
-func TestUpgradeLeavesRenewalsOut(t *testing.T) {
+// Journals leave out the renewals of a session. The session outlives a restart and a power cut, and
+// all nodes have the same file of it.
+func TestJournalLeavesRenewalsOut(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	const session = "/ctl/sess/upgraded"
-	old, dir := released(t, release100), t.TempDir()
+	const session = "/ctl/sess/renewed"
+	dir := t.TempDir()
 	m := newMachines(t, 3)
-	m.programs = []string{old, old, old}
 	start := func(i int) { m.on(i, "-recover", filepath.Join(dir, fmt.Sprint(i))) }
-	for i := range m.programs {
+	for i := range m.procs {
 		start(i)
 	}
 	_, nodes := m.together()
@@ -35,7 +34,6 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 	restart := func(i int) (saved bool) {
 		nodes[i].Signal(syscall.SIGTERM)
 		assert.Equal(t, 0, nodes[i].status(t, patience))
-		m.programs[i] = "doozerd"
 		set(t, nodes[(i+1)%3].c, session, client.Clobber, "missed")
 		start(i)
 		_, nodes = m.together()
@@ -51,17 +49,7 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 		return saved
 	}
 
-	assert.T(t, restart(0))
-	_, err := nodes[0].c.Set(timed(t), "/ctl/format", client.Clobber, []byte("3"))
-	assert.T(t, err != nil && strings.Contains(err.Error(), "too old"), err)
-	assert.T(t, restart(1) && restart(2))
-
-	poll.UntilNil(t, "the format is raised", func() error {
-		_, err := nodes[0].c.Set(timed(t), "/ctl/format", client.Clobber, []byte("3"))
-		return err
-	})
 	assert.T(t, !restart(0))
-	refusesRelease(t, old, nodes[0])
 
 	for i := range nodes {
 		m.off(i)
@@ -76,4 +64,22 @@ func TestUpgradeLeavesRenewalsOut(t *testing.T) {
 		return err
 	})
 	sameTrees(t, nodes)
+}
+
+// sameTrees checks that all nodes have the same files at a revision.
+func sameTrees(t *testing.T, nodes []*node) {
+	t.Helper()
+	rev := set(t, nodes[0].c, "/compared", client.Clobber, "")
+	var want string
+	for i, n := range nodes {
+		var files strings.Builder
+		for f, err := range n.c.Walk(timed(t), "/**", client.At(rev)) {
+			assert.Equal(t, nil, err)
+			fmt.Fprintf(&files, "%s %d %q\n", f.Path, f.Rev, f.Value)
+		}
+		if i == 0 {
+			want = files.String()
+		}
+		assert.Equal(t, want, files.String(), n.Name)
+	}
 }

@@ -4,20 +4,17 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/bmizerany/assert"
-
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A node of 1.7.0 does not report which revisions its clients have seen, so no journal rests while
-// it is there.
-func TestJournalsRestOnlyWithoutOldNode(t *testing.T) {
+// The journals of an idle cluster rest, also next to a node of the latest release.
+func TestJournalsRest(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	program := released(t, release170)
+	program := released(t)
 	h := startHosts(t, 3)
 	syncs := func() (counts [3]int64) {
 		for i := range counts {
@@ -31,23 +28,16 @@ func TestJournalsRestOnlyWithoutOldNode(t *testing.T) {
 		}
 		return counts
 	}
-	awaitJournals := func(rest bool) {
-		poll.UntilNil(t, fmt.Sprint("the journals rest: ", rest), func() error {
-			before := syncs()
-			pause(status.IdleSyncEvery)
-			for i, n := range syncs() {
-				if n -= before[i]; (n <= 2) != rest {
-					return fmt.Errorf("journal %d has synced %d times", i, n)
-				}
-			}
-			return nil
-		})
-	}
 
-	old := startNodeOf(t, program, nil, "old", "-a", h.addrs[0])
-	awaitJournals(false)
-	awaitJournals(false) // the start of the node is over
-	old.Stop()
-	assert.Equal(t, 0, old.status(t, patience))
-	awaitJournals(true)
+	startNodeOf(t, program, nil, "released", "-a", h.addrs[0])
+	poll.UntilNil(t, "the journals rest", func() error {
+		before := syncs()
+		pause(status.IdleSyncEvery)
+		for i, n := range syncs() {
+			if n -= before[i]; n > 2 {
+				return fmt.Errorf("journal %d has synced %d times", i, n)
+			}
+		}
+		return nil
+	})
 }

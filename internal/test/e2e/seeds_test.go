@@ -52,7 +52,6 @@ func (m *machines) on(i int, args ...string) {
 	line := regexp.MustCompile(`\n    doozerd -data-dir \S+ -listen (\S+) -peers \S+ (-members) 3\n`).FindStringSubmatch(
 		string(text))
 	assert.Equal(m.t, 3, len(line))
-	// Nodes of earlier releases know only the short names.
 	flags := []string{"-l", line[1], "-a", strings.Join(m.addrs, ","), line[2], strconv.Itoa(len(m.addrs)), "-w false"}
 	flags = strings.Fields(strings.Replace(strings.Join(flags, " "), ":8046", m.addrs[i], 1))
 	program := "doozerd"

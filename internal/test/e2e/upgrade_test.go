@@ -66,23 +66,13 @@ func awaitComparison(t *testing.T, n *node) {
 	})
 }
 
-// A cluster is upgraded from each earlier release to this one, and back, member by member and under
+// A cluster is upgraded from the latest release to this one, and back, member by member and under
 // load. Nodes of the two releases form one cluster whichever has the majority, each can attach to
 // the other, and nothing is lost.
 func TestUpgradeAndBack(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
-	for _, commit := range releases {
-		t.Run(commit[:8], func(t *testing.T) {
-			if commit != firstRelease {
-				testenv.SkipIfShort(t)
-			}
-			t.Parallel()
-			upgradeAndBack(t, released(t, commit))
-		})
-	}
-}
-
-func upgradeAndBack(t *testing.T, old string) {
+	old := released(t)
 	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, 5*time.Millisecond)}
 	first := u.members[0]
 	from := set(t, first.c, "/begin", client.Missing, "")
@@ -107,15 +97,12 @@ func upgradeAndBack(t *testing.T, old string) {
 	verify(t, u.load, u.record, u.members...)
 }
 
-// After a power cut, a cluster of an earlier release continues from its journals with this release,
-// with both releases mixed, and with the earlier one again.
+// After a power cut, a cluster of the latest release continues from its journals with this release,
+// with both releases mixed, and with the released one again.
 func TestUpgradeAfterPowerCut(t *testing.T) {
 	testenv.SkipIfShort(t)
-	forReleasesFrom(t, release100, upgradeAfterPowerCut)
-}
-
-func upgradeAfterPowerCut(t *testing.T, old string) {
-	dir := t.TempDir()
+	t.Parallel()
+	old, dir := released(t), t.TempDir()
 	m := newMachines(t, 3)
 	written := map[string]int64{}
 	for round, programs := range [][]string{
@@ -146,15 +133,11 @@ func upgradeAfterPowerCut(t *testing.T, old string) {
 	}
 }
 
-// A cluster with journals is upgraded node by node, and goes back. Nodes of 1.0.0 free their slots
-// when they stop, and later ones keep them. No recovery is necessary.
+// A cluster with journals is upgraded node by node, and goes back. No recovery is necessary.
 func TestUpgradeWithJournals(t *testing.T) {
 	testenv.SkipIfShort(t)
-	forReleasesFrom(t, release100, upgradeWithJournals)
-}
-
-func upgradeWithJournals(t *testing.T, old string) {
-	dir := t.TempDir()
+	t.Parallel()
+	old, dir := released(t), t.TempDir()
 	m := newMachines(t, 3)
 	m.programs = []string{old, old, old}
 	for i := range m.programs {
@@ -184,7 +167,7 @@ func upgradeWithJournals(t *testing.T, old string) {
 // Nodes of both releases prove to each other that they know the secret, whichever one connects.
 func TestReleasesShareSecret(t *testing.T) {
 	t.Parallel()
-	old := previous(t)
+	old := released(t)
 	env := secrets("rw", "")
 	a := startNodeOf(t, old, env, "old")
 	nodes := []*node{a}
@@ -203,11 +186,11 @@ func TestReleasesShareSecret(t *testing.T) {
 }
 
 // Nodes of both releases are started together with the same command line. They form one cluster,
-// whichever release has the majority. Further nodes of the previous release can join.
+// whichever release has the majority. Further nodes of the latest release can join.
 func TestReleasesFoundTogether(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	old := previous(t)
+	old := released(t)
 	for _, programs := range [][]string{{old, "doozerd", old}, {"doozerd", old, "doozerd"}} {
 		m := newMachines(t, len(programs))
 		m.programs = programs
@@ -237,7 +220,7 @@ func TestReleasesFoundTogether(t *testing.T) {
 func TestReleasesKeepSessions(t *testing.T) {
 	t.Parallel()
 	m := newMachines(t, 3)
-	m.programs = []string{previous(t), "doozerd", previous(t)}
+	m.programs = []string{released(t), "doozerd", released(t)}
 	for i := range m.programs {
 		m.on(i)
 	}

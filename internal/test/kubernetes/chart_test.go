@@ -2,8 +2,8 @@ package kubernetes_test
 
 import (
 	"maps"
-	"os/exec"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -137,7 +137,7 @@ func testSecondApply(k *tools) {
 	}
 
 	for _, c := range []struct{ first, flag string }{
-		{k.render(releasedChart(t) + values), "--server-side=false"},
+		{k.render(releasedFile(t, "chart") + values), "--server-side=false"},
 		{k.render("chart" + values), "--server-side=true"},
 		{k.render("chart" + values), "--server-side=false"},
 	} {
@@ -165,40 +165,23 @@ func testSecondApply(k *tools) {
 	assert.Equal(t, before, secrets())
 }
 
-// releasedChart extracts the chart of the latest release, and returns its folder.
-func releasedChart(t *testing.T) string {
-	const commit = "395a9b8f"
-	testenv.NeedsTool(t, "git", "tar")
-	dir := t.TempDir()
-	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
-		testenv.SkipWithout(t, "the git history")
-	}
-	out, err := exec.Command("sh", "-c", `git -C ../../.. archive "$0:doc/kubernetes/chart" | tar -xC "$1"`,
-		commit, dir).CombinedOutput()
-	assert.Equal(t, nil, err, string(out))
-	return dir
+// releasedFile returns the path of a file or folder in doc/kubernetes of the latest release.
+func releasedFile(t *testing.T, name string) string {
+	testenv.NeedsRelease(t, testenv.LatestRelease)
+	source, err := testenv.ReleaseSource(testenv.LatestRelease)
+	assert.Equal(t, nil, err)
+	return filepath.Join(source, "doc", "kubernetes", name)
 }
 
-// testReleasedChart checks that an upgrade from the released chart changes only the default of the
-// nodes' -drain, so that no other pod restarts. The claim templates are immutable.
+// testReleasedChart checks that an upgrade from the released chart changes nothing, so that no pod
+// restarts. The claim templates are immutable.
 func testReleasedChart(k *tools) {
-	k.helm("install doozer " + releasedChart(k.t) + " --set tls.enabled=true,backup.enabled=true," +
+	k.helm("install doozer " + releasedFile(k.t, "chart") + " --set tls.enabled=true,backup.enabled=true," +
 		"etcd.enabled=true,etcd.separate.enabled=true,global.storageClass=ignored")
 	want := k.objects()
 	k.helm("upgrade doozer chart --reuse-values")
 	assert.Equal(k.t, want, k.objects())
 
-	nodes := want["StatefulSet/doozer"]
-	nodes.Metadata.Generation++
-	pod := &nodes.Spec.Template.Spec
-	pod.TerminationGracePeriodSeconds += 50
-	env := &pod.Containers[0].Env
-	for i, v := range slices.Backward(*env) {
-		if v.Name == "DOOZERD_DRAIN" {
-			*env = slices.Delete(*env, i, i+1)
-		}
-	}
-	want["StatefulSet/doozer"] = nodes
 	k.helm("upgrade doozer chart --reset-then-reuse-values")
 	assert.Equal(k.t, want, k.objects())
 }

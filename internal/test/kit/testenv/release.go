@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// LatestRelease is the commit of the latest release.
-const LatestRelease = "395a9b8f8a6e83c94133959f23ffe85a5745b2b5"
+// LatestRelease is the commit of the latest release, the only one that tests build. The Makefile
+// reads this line.
+const LatestRelease = "4b841eecf418c1e05323fc741b6e9856d5ee97ae"
 
 // NeedsRelease skips a test if this clone does not have the commit of a release.
 func NeedsRelease(t *testing.T, commit string) {

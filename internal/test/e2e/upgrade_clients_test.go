@@ -13,23 +13,20 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/consistency"
-	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A secure cluster of the last release without ids is upgraded under the load of old and new
-// clients. After the raise of its format, the running new clients outlast the death of each node.
-func TestUpgradeEnablesResending(t *testing.T) {
+// A secure cluster of the latest release is upgraded under the load of its own clients and of new
+// ones. Then all of them outlast the death of each node.
+func TestClientsOfBothReleasesThroughUpgrade(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 	doozerd := filepath.Join(t.TempDir(), "doozerd")
-	assert.Equal(t, nil, os.Symlink(released(t, release140), doozerd))
-	oldProgram := buildWithReleasedClient(t, release140, "testdata/counting_client.go")
+	assert.Equal(t, nil, os.Symlink(released(t), doozerd))
+	oldProgram := buildWithReleasedClient(t, "testdata/counting_client.go")
 	cluster := testcluster.ForTest(t, testcluster.Config{Doozerd: doozerd, Rights: []string{"write /chaos/**"}})
 	admin, err := cluster.Admin.Dial(t.Context())
 	assert.Equal(t, nil, err)
@@ -57,7 +54,7 @@ func TestUpgradeEnablesResending(t *testing.T) {
 			}
 		})
 	}
-	awaitWrites := func(names []string) {
+	awaitWrites := func() {
 		assert.Equal(t, nil, cluster.AwaitWell(ctx))
 		limited, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
@@ -74,23 +71,17 @@ func TestUpgradeEnablesResending(t *testing.T) {
 	program, err := exec.LookPath("doozerd")
 	assert.Equal(t, nil, errors.Join(err, os.Remove(doozerd), os.Symlink(program, doozerd)))
 	for i := range cluster.Machines {
-		awaitWrites(names)
-		_, err = admin.Set(ctx, ctl.Format, client.Clobber, []byte("4"))
-		assert.NotEqual(t, nil, err) // old and new nodes give different reasons
+		awaitWrites()
 		assert.Equal(t, nil, cluster.Restart(ctx, i))
 	}
-	poll.Until(t, "the last journal has reported that it knows the format", func() bool {
-		_, err = admin.Set(ctx, ctl.Format, client.Clobber, []byte("4"))
-		return err == nil
-	})
-	awaitWrites(names)
-	oldClient.Kill()
+	awaitWrites()
 
 	for i := range cluster.Machines {
 		cluster.Kill(i)
 		assert.Equal(t, nil, cluster.Start(i))
-		awaitWrites(names[1:])
+		awaitWrites()
 	}
+	oldClient.Kill()
 	stop()
 	load.Wait()
 	files, err := consistency.ReadCounters(t.Context(), admin)

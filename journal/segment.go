@@ -202,7 +202,7 @@ func (r *Record) check(last int64) error {
 }
 
 func checkFile(path string, value, fields []byte) error {
-	if len(value) > store.LargestValue || len(fields) > store.MaxFields {
+	if len(value) > store.MaxValue || len(fields) > store.MaxFields {
 		return fmt.Errorf("%w: %d bytes of %.80q, and %d about its change",
 			store.ErrValueTooLarge, len(value), path, len(fields))
 	}

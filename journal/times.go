@@ -42,13 +42,13 @@ func (r *Record) timeInFields() (at int64) {
 // never has a time, and the record's time of arrival is not used in its place.
 func (r *Record) isFailure() bool { return len(r.Changes) == 1 && r.Changes[0].Path == ctl.Err }
 
-// stamp returns the record's revision and time for origin.RevAt.
-func (r *Record) stamp() origin.Stamp {
+// revTime returns the record's revision and time for origin.RevAt.
+func (r *Record) revTime() origin.RevTime {
 	if r.isFailure() {
-		return origin.Stamp{Rev: r.Rev, Time: r.timeInFields()}
+		return origin.RevTime{Rev: r.Rev, Time: r.timeInFields()}
 	}
 	c := r.Changes[0]
-	return origin.Stamp{Rev: r.Rev, Time: r.ChangeTime(), Pulse: len(r.Changes) == 1 && origin.IsPulse(c.Path, c.Del)}
+	return origin.RevTime{Rev: r.Rev, Time: r.ChangeTime(), Pulse: len(r.Changes) == 1 && origin.IsPulse(c.Path, c.Del)}
 }
 
 // changedAfter returns the time of the latest change once r is applied, for Head.Changed. The argument
@@ -67,10 +67,10 @@ func (r *Record) changedAfter(before int64) int64 {
 func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 	var failure error
 	oldest := int64(0) // the time of the lowest revision
-	found := origin.RevAt(func(yield func(origin.Stamp) bool) {
-		for stamp, err := range a.stampsBackward(p) {
-			oldest = cmp.Or(stamp.Time, oldest)
-			if failure = err; err != nil || !yield(stamp) {
+	found := origin.RevAt(func(yield func(origin.RevTime) bool) {
+		for revTime, err := range a.revTimesBackward(p) {
+			oldest = cmp.Or(revTime.Time, oldest)
+			if failure = err; err != nil || !yield(revTime) {
 				return
 			}
 		}
@@ -91,32 +91,32 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 // ErrTooEarly reports that a time lies before all changes of a journal. It wraps ErrMissing.
 var ErrTooEarly = fmt.Errorf("%w", ErrMissing)
 
-// stampsBackward yields each revision once with the time of its change, the highest revision first. It
+// revTimesBackward yields each revision once with the time of its change, the highest revision first. It
 // reads a segment only when it gets to that segment's revisions. For a revision that has a snapshot but
 // no record, the time comes from the snapshot. It stops after yielding an error.
-func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
-	return func(yield func(origin.Stamp, error) bool) {
+func (a *Archive) revTimesBackward(p Progress) iter.Seq2[origin.RevTime, error] {
+	return func(yield func(origin.RevTime, error) bool) {
 		segments := slices.SortedStableFunc(slices.Values(a.Segments), func(s, t Segment) int {
 			return cmp.Compare(s.UpTo, t.UpTo)
 		})
-		var due []origin.Stamp // sorted by revision; among equal revisions, the last entry wins
+		var due []origin.RevTime // sorted by revision; among equal revisions, the last entry wins
 		for _, snap := range a.Snapshots {
 			if h, err := snap.Head(); err == nil {
-				due = append(due, origin.Stamp{Rev: h.Rev, Time: h.ChangeTime()})
+				due = append(due, origin.RevTime{Rev: h.Rev, Time: h.ChangeTime()})
 			}
 		}
 
 		for below := int64(math.MaxInt64); len(due)+len(segments) > 0; {
 			if n := len(segments); n > 0 && (len(due) == 0 || segments[n-1].UpTo >= due[len(due)-1].Rev) {
 				err := segments[n-1].visitRecords(p, func(r *Record) bool {
-					due = append(due, r.stamp())
+					due = append(due, r.revTime())
 					return true
 				})
 				if err != nil {
-					yield(origin.Stamp{}, err)
+					yield(origin.RevTime{}, err)
 					return
 				}
-				slices.SortStableFunc(due, func(s, t origin.Stamp) int { return cmp.Compare(s.Rev, t.Rev) })
+				slices.SortStableFunc(due, func(s, t origin.RevTime) int { return cmp.Compare(s.Rev, t.Rev) })
 				segments = segments[:n-1]
 				continue
 			}
@@ -137,14 +137,14 @@ func (a *Archive) stampsBackward(p Progress) iter.Seq2[origin.Stamp, error] {
 func (s *Segment) BeginsAfter(t time.Time) bool {
 	after, pulses, read := false, 0, 0
 	err := s.visitRecords(nil, func(r *Record) bool {
-		stamp := r.stamp()
-		if stamp.Time == 0 {
+		revTime := r.revTime()
+		if revTime.Time == 0 {
 			return true
 		}
-		if read++; stamp.Pulse {
+		if read++; revTime.Pulse {
 			pulses++
 		}
-		after = time.Unix(0, stamp.Time).After(t)
+		after = time.Unix(0, revTime.Time).After(t)
 		return after && pulses < origin.Witnesses && read < origin.MaxToWitnesses
 	})
 	return after && err == nil

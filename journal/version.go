@@ -52,5 +52,5 @@ func versionOf(records []*Record) uint32 {
 // needsFormats reports whether the change uses a feature beyond store format 0, so that its journal file
 // needs at least the version formatsVersion.
 func (c *Change) needsFormats() bool {
-	return len(c.Fields) > 0 || c.Created > 0 || len(c.Value) > store.MaxValue || !store.IsPlainPath(c.Path)
+	return len(c.Fields) > 0 || c.Created > 0 || len(c.Value) > store.MaxValueOfFormat0 || !store.IsPlainPath(c.Path)
 }

@@ -83,7 +83,7 @@ func TestBadRecords(t *testing.T) {
 	dir := t.TempDir()
 	j := based(t, dir, Config{})
 	put(t, j, 1, 2, 1)
-	big := make([]byte, store.LargestValue+1)
+	big := make([]byte, store.MaxValue+1)
 	for _, r := range []*Record{
 		record(revision(1)), record(revision(1) - 1), record(0), record(-5), {Rev: 1000},
 		{Rev: 1000, Changes: []*Change{nil}},

@@ -115,7 +115,7 @@ func TestDroppedMessagesAreCounted(t *testing.T) {
 	defer k.conn.Close()
 	msgs := make([]consensus.Message, 20)
 	for i := range msgs {
-		msgs[i].Value = make([]byte, store.LargestValue)
+		msgs[i].Value = make([]byte, store.MaxValue)
 	}
 	assert.Equal(t, int64(0), k.send(0, msgs[:5:5]))
 	dropped := k.send(0, msgs)

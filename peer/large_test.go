@@ -25,10 +25,10 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 		a := start(t, testConfig())
 		b := start(t, testConfig(a.Started.Addr))
 		poll.Until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
-		value := make([]byte, store.LargestValue)
+		value := make([]byte, store.MaxValue)
 		var ps []server.Proposal
 		var ws []waiter
-		for i := range maxQueued/store.LargestValue + 4 {
+		for i := range maxQueued/store.MaxValue + 4 {
 			mutation, err := store.EncodeSet(fmt.Sprint("/f", i), value, store.Missing)
 			assert.Equal(t, nil, err)
 			ws = append(ws, newWaiter())
@@ -56,7 +56,7 @@ func TestLargestValueThroughEachNode(t *testing.T) {
 			return follower.file(ctl.NodeFile(follower.ID, ctl.Addr)) != ""
 		})
 		for i, n := range append(nodes, follower) {
-			_, err := n.dial(t).Set(t.Context(), fmt.Sprint("/f", i), store.Missing, make([]byte, store.LargestValue))
+			_, err := n.dial(t).Set(t.Context(), fmt.Sprint("/f", i), store.Missing, make([]byte, store.MaxValue))
 			assert.Equal(t, nil, err, "node", i)
 		}
 	})

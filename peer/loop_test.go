@@ -54,7 +54,7 @@ func TestLongDeletionLeavesTheTurn(t *testing.T) {
 		poll.Until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
 		for i := 0; i < files; {
 			txn := new(client.Txn)
-			for ; i < files && txn.Len() < store.MaxSteps; i++ {
+			for ; i < files && txn.Len() < store.MaxStepsOfFormat0; i++ {
 				txn.Set(fmt.Sprint("/dir/", i), client.Missing, nil)
 			}
 			_, err := c.Commit(t.Context(), txn)

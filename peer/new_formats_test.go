@@ -71,11 +71,11 @@ func TestOldNodesAreNamed(t *testing.T) {
 		assert.Equal(t, nil, err)
 		many := new(client.Txn)
 
-		for i := range store.MaxSteps + 1 {
+		for i := range store.MaxStepsOfFormat0 + 1 {
 			many.Set(fmt.Sprint("/many/", i), client.Clobber, nil)
 		}
 		_, name := c.Set(t.Context(), "/a:b", client.Clobber, nil)
-		_, large := c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue+1))
+		_, large := c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValueOfFormat0+1))
 		_, long := c.Commit(t.Context(), many)
 		for _, err := range []error{name, large, long} {
 			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
@@ -102,7 +102,7 @@ func TestOldNodesAreNamed(t *testing.T) {
 		assert.Equal(t, nil, err)
 		_, err = c.Set(t.Context(), "/a:b", client.Missing, nil)
 		assert.Equal(t, nil, err)
-		_, err = c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.LargestValue))
+		_, err = c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue))
 		assert.Equal(t, nil, err)
 		_, err = c.Commit(t.Context(), many)
 		assert.Equal(t, nil, err)

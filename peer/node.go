@@ -60,7 +60,6 @@ type node struct {
 	lease        atomic.Int64         // when the read lease ends, as of the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
 	sick         atomic.Bool          // Clients should prefer other nodes: see noteSickness.
-	congested    atomic.Bool          // the links are saturated, so read writes only as quickly as they are answered
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	linkLog      handshake.LimitedLog // logs links that begin and end
 	serving      atomic.Bool          // clients are served: see isServing
@@ -73,6 +72,9 @@ type node struct {
 	journals     otherJournals
 	trees        *compare.Comparer
 	census       census.Census
+	// congested says that the links are saturated. The server then stops reading a connection that has
+	// many unanswered writes.
+	congested atomic.Bool
 	// unconfirmed says that the node has given up a differing tree that may have been the right one, and
 	// has yet to record that: see recordUnconfirmed.
 	unconfirmed atomic.Bool

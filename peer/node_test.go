@@ -141,7 +141,7 @@ func TestAttachAfterTrim(t *testing.T) {
 		cfg.History = 10
 		first := start(t, cfg)
 		c := first.dial(t)
-		large := make([]byte, store.LargestValue)
+		large := make([]byte, store.MaxValue)
 		_, err := c.Set(t.Context(), "/large", client.Missing, large)
 		assert.Equal(t, nil, err)
 

@@ -279,7 +279,7 @@ func TestStrangersFramesAreSmall(t *testing.T) {
 
 // A client with access may send large frames, even directly after the secret.
 func TestAccessOpensLargeFrames(t *testing.T) {
-	large := strings.Repeat("x", store.MaxValue)
+	large := strings.Repeat("x", store.MaxValueOfFormat0)
 	h := guarded(t, "rw", "ro")
 	c := dial(t, h)
 	c.send(a(present).value("rw"), a(write).tag(1).path("/a").rev(-1).value(large))
@@ -295,7 +295,7 @@ func TestAccessOpensLargeFrames(t *testing.T) {
 
 // If reads are open, all clients may send large frames.
 func TestOpenReadsTakeLargeFrames(t *testing.T) {
-	large := a(write).path("/a").rev(-1).value(strings.Repeat("x", store.MaxValue))
+	large := a(write).path("/a").rev(-1).value(strings.Repeat("x", store.MaxValueOfFormat0))
 	c := dial(t, guarded(t, "rw", ""))
 	c.send(large)
 	c.expect(denied)

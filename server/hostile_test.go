@@ -151,7 +151,7 @@ func TestShutdownEndsEverything(t *testing.T) {
 	before := runtime.NumGoroutine()
 	t.Run("a busy server", func(t *testing.T) {
 		h := start(t, nil)
-		h.node.write(t, set(t, "/big", strings.Repeat("x", store.MaxValue)))
+		h.node.write(t, set(t, "/big", strings.Repeat("x", store.MaxValueOfFormat0)))
 		for range 10 {
 			c := dial(t, h)
 			c.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/a").rev(100), a(get).tag(3).path("/a").rev(100))
@@ -230,7 +230,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"no store":           func(c *Config) { c.Store = nil },
 		"no log":             func(c *Config) { c.Log = nil },
 		"negative":           func(c *Config) { c.MaxFrame = -1 },
-		"too large a value":  func(c *Config) { c.MaxValue = store.LargestValue + 1 },
+		"too large a value":  func(c *Config) { c.MaxValue = store.MaxValue + 1 },
 		"streams stop reads": func(c *Config) { c.MaxStreams = c.MaxOutstanding },
 	} {
 		cfg := good

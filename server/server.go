@@ -207,8 +207,8 @@ func (cfg *Config) setDefaults() error {
 	case cfg.MaxStreams >= cfg.MaxOutstanding:
 		return fmt.Errorf("server: MaxStreams is %d, and must be less than MaxOutstanding (%d), or streams could block a connection",
 			cfg.MaxStreams, cfg.MaxOutstanding)
-	case cfg.MaxValue > store.LargestValue:
-		return fmt.Errorf("server: MaxValue is %d, but the store accepts at most %d", cfg.MaxValue, store.LargestValue)
+	case cfg.MaxValue > store.MaxValue:
+		return fmt.Errorf("server: MaxValue is %d, but the store accepts at most %d", cfg.MaxValue, store.MaxValue)
 	}
 	if cfg.Warn == nil {
 		cfg.Warn = cfg.Log.Warn

@@ -76,7 +76,7 @@ func (c *conn) serveTxn(i int32) error {
 		fields = origin.AppendTag(fields, tag)
 	}
 
-	steps = slices.Grow(steps, min(len(c.call.Steps), store.MostSteps))
+	steps = slices.Grow(steps, min(len(c.call.Steps), store.MaxSteps))
 	var lastNote, noted []byte // Consecutive steps usually have the same note, so they share one encoding of their fields.
 	for k := range c.call.Steps {
 		st, err := newStep(&c.call.Steps[k])

@@ -59,8 +59,8 @@ func TestTxn(t *testing.T) {
 		one("too large", a(txn).step(stepSet, "/x", 0, half).step(stepSet, "/y", 0, half+"x"),
 			"flags 3 OTHER (value too large)"),
 		one("a set at rev below -1", a(txn).step(stepSet, "/x", -2, ""), "flags 3 REV_MISMATCH (step 1)"),
-		one("as large as without a format", a(txn).step(stepSet, "/x", 0, half[:store.MaxValue/2]).step(stepSet, "/y",
-			0, half[:store.MaxValue/2]), "flags 3 rev 18"),
+		one("as large as without a format", a(txn).step(stepSet, "/x", 0, half[:store.MaxValueOfFormat0/2]).step(stepSet, "/y",
+			0, half[:store.MaxValueOfFormat0/2]), "flags 3 rev 18"),
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			c.tb = t

@@ -50,7 +50,7 @@ type arrival struct {
 // or deleted stay in it for a while.
 type arrivals struct {
 	files []arrival
-	next  int64 // the first history slot that has not been examined for new files
+	next  int64 // the first history entry that has not been examined for new files
 	gone  int   // an upper bound on the entries of files that were since overwritten or deleted
 	since int64 // the list is complete only for views at this revision or later
 }
@@ -126,7 +126,7 @@ func (a *lockedArrivals) visitFiles(v View, dir string, fn func(files []arrival)
 
 // sortArrivals reads the files directly in dir, and sorts them by revision.
 func (v View) sortArrivals(dir string) *arrivals {
-	a := &arrivals{next: v.st.hist.firstSlotFrom(v.at + 1), since: v.at}
+	a := &arrivals{next: v.st.hist.firstEntryFrom(v.at + 1), since: v.at}
 	prefix := dirPrefix(dir)
 	v.eachLiving(prefix, prefix, func(path string, f *version) bool {
 		if f.isFile() {
@@ -144,13 +144,13 @@ func (v View) sortArrivals(dir string) *arrivals {
 // changes, or if reading the directory again is quicker.
 func (a *arrivals) follow(v View, dir string) bool {
 	h := &v.st.hist
-	end := h.firstSlotFrom(v.at + 1)
+	end := h.firstEntryFrom(v.at + 1)
 	if a.next < h.first || end-a.next > int64(fewChanges+4*len(a.files)) {
 		return false
 	}
 
 	for ; a.next < end; a.next++ {
-		s := h.slot(a.next)
+		s := h.entry(a.next)
 		path := s.cur.record().path()
 		if !s.event || parentDir(path) != dir {
 			continue
@@ -168,7 +168,7 @@ func (a *arrivals) follow(v View, dir string) bool {
 // dropGone removes the entries of files that were overwritten or deleted, once there are many such
 // entries.
 func (a *arrivals) dropGone(v View) {
-	if a.gone > 2*fewFiles+len(a.files)/128 && v.st.hist.firstSlotFrom(v.at+1) >= a.next {
+	if a.gone > 2*fewFiles+len(a.files)/128 && v.st.hist.firstEntryFrom(v.at+1) >= a.next {
 		a.files = slices.DeleteFunc(a.files, func(f arrival) bool { return !v.isAt(&f) })
 		a.gone, a.since = 0, v.at
 	}

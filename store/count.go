@@ -154,8 +154,8 @@ func (v View) DeletedAt(rev int64) (n int, ok bool) {
 	if rev <= h.floor || rev > v.at || h.checkNoGap(rev) != nil {
 		return 0, false
 	}
-	for i, end := h.firstSlotFrom(rev), h.firstSlotFrom(rev+1); i < end; i++ {
-		if s := h.slot(i); s.event && s.dead && !ctl.Contains(s.cur.record().path()) {
+	for i, end := h.firstEntryFrom(rev), h.firstEntryFrom(rev+1); i < end; i++ {
+		if s := h.entry(i); s.event && s.dead && !ctl.Contains(s.cur.record().path()) {
 			n++
 		}
 	}

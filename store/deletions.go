@@ -7,8 +7,8 @@ import "iter"
 func (v View) Deletions() iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		h := &v.st.hist
-		for i := h.firstSlotFrom(v.at+1) - 1; i >= h.first; i-- {
-			if s := h.slot(i); s.event && s.dead && !yield(s.toEvent()) {
+		for i := h.firstEntryFrom(v.at+1) - 1; i >= h.first; i-- {
+			if s := h.entry(i); s.event && s.dead && !yield(s.toEvent()) {
 				return
 			}
 		}

@@ -40,9 +40,9 @@ func (r region) levelsOf(t *tree) []*btree.Node {
 func isFileKind(k btree.Kind) bool   { return k == btree.File }
 func isLivingKind(k btree.Kind) bool { return k != btree.Gone }
 
-// laterChanges returns the number of history slots that are newer than the view.
+// laterChanges returns the number of history entries that are newer than the view.
 func (v View) laterChanges() int {
-	return int(v.st.hist.next - v.st.hist.firstSlotFrom(v.at+1))
+	return int(v.st.hist.next - v.st.hist.firstEntryFrom(v.at+1))
 }
 
 // eachChangedLeaf yields the region's entries in the leaves that have changed after the view. It returns
@@ -95,7 +95,7 @@ func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path st
 	}
 
 	for i := h.next - int64(later); i < h.next && !v.hasEnded(); i++ {
-		s := h.slot(i)
+		s := h.entry(i)
 		if delta := deltaOf(is(s.old.entryKind()), is(s.cur.entryKind())); delta != 0 {
 			if path := s.cur.record().path(); r.contains(path) {
 				fn(path, delta)

@@ -32,7 +32,7 @@ type livingCursor struct {
 	revive []string // the upcoming skipped paths that may still exist in the view, sorted
 
 	passed int   // how many deleted entries the cursor visited before it began to skip
-	later  int64 // the first history slot newer than the view; set once passed > 0
+	later  int64 // the first history entry newer than the view; set once passed > 0
 }
 
 // next returns the next entry that may exist in the view, with its version in the view. The caller has
@@ -74,14 +74,14 @@ func (c *livingCursor) next() (path string, f *version) {
 func (c *livingCursor) passDeleted(path string) {
 	h := &c.view.st.hist
 	if c.passed == 0 {
-		c.later = h.firstSlotFrom(c.view.at + 1)
+		c.later = h.firstEntryFrom(c.view.at + 1)
 	}
 	if c.passed++; int64(c.passed) < minPassed+(h.next-c.later)/4 {
 		return
 	}
 
 	for i := c.later; i < h.next && !c.view.hasEnded(); i++ {
-		s := h.slot(i)
+		s := h.entry(i)
 		if !s.dead {
 			continue
 		}

@@ -14,7 +14,7 @@
 //   - record: the encoding of one change. Its fields are opaque metadata, such as the author.
 //   - version: the content of a path from one revision on. A version is living if it is a file or a
 //     directory, and otherwise a tombstone.
-//   - slot: one numbered element of the history, which holds one change.
+//   - history entry: one numbered element of the history, which holds one change.
 //   - floor: the oldest revision that can still be read. The changes above it are "kept".
 //   - format: a feature level. A mutation fails if it needs a higher format than the tree has.
 //   - link: a file below /ctl that ties an ephemeral file to its session or TTL.
@@ -22,8 +22,8 @@
 //   - weight: the bytes that a file or directory counts towards quotas.
 //   - outcome: the remembered result of a write with a WriteID, so that a retry is not applied again.
 //   - edit: a copy-on-write generation of the tree.
-//   - epoch: a run of slots during which the writer overwrites the newest versions in place, without
-//     copying their pages.
+//   - epoch: a run of history entries during which the writer overwrites the newest versions in place,
+//     without copying their pages.
 //
 // # One writer, any number of readers
 //
@@ -49,7 +49,7 @@
 //   - mutation.go, txn.go: the encoding of changes and mutations. format.go: how new kinds of them
 //     stay out of the log until all nodes know them. path.go, path_unicode.go: which paths are valid.
 //   - history.go, versions.go: the versions of a path are a chain, newest first, through the
-//     history. Slot i holds change i and the version that it replaced. A read at an old revision
+//     history. Entry i holds change i and the version that it replaced. A read at an old revision
 //     follows the chain, with shortcuts where it is long. Old changes are dropped in chunks. No
 //     version points to an older one, so no chain has to be cut while it is read. The newest
 //     version of each path is in an array of pages, indexed by the path's id. An overwrite copies

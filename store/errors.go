@@ -11,28 +11,27 @@ const (
 
 // Limits in bytes.
 const (
-	LargestValue = 2 << 20
-	MaxPath      = 4096 // the longest path or glob
-	MaxFields    = 1024 // the largest metadata of a change: see Step.Fields
+	MaxValue  = 2 << 20 // a value, or all values of a transaction
+	MaxPath   = 4096    // the longest path or glob
+	MaxFields = 1024    // the largest metadata of a change: see Step.Fields
 
 	// maxMutation keeps a mutation small enough for one frame between nodes, which holds 4 MiB. Only
 	// transactions with hundreds of very long paths reach it.
 	maxMutation = 4<<20 - 64<<10
 )
 
-// MaxValue and MaxSteps are not the maxima: those are LargestValue and MostSteps. They are the limits that
-// every release accepts. A mutation that exceeds them needs format 1.
+// The limits of a mutation of format 0. A mutation that exceeds them needs format 1.
 const (
-	MaxValue = 1 << 20 // bytes of a value, or of all values of a transaction
-	MaxSteps = 128     // steps in a transaction
+	MaxValueOfFormat0 = 1 << 20 // bytes of a value, or of all values of a transaction
+	MaxStepsOfFormat0 = 128     // steps in a transaction
 )
 
 // maxValueIn returns the maximum size of the values of a mutation of that format.
 func maxValueIn(format int) int {
 	if format == 0 {
-		return MaxValue
+		return MaxValueOfFormat0
 	}
-	return LargestValue
+	return MaxValue
 }
 
 // Limits on the number of names (path components). A name costs more than its bytes, because the store

@@ -72,7 +72,7 @@ func (w *writer) replaceFiles(rev int64, changes []File) error {
 	return nil
 }
 
-// dropHistory drops all changes, and begins a history after revision rev. Its slots are in chunks
+// dropHistory drops all changes, and begins a history after revision rev. Its entries are in chunks
 // of their own, because another store may still use the last chunk.
 func (w *writer) dropHistory(rev int64) {
 	for w.hist.first < w.hist.next {

@@ -112,7 +112,7 @@ func TestForkRefusesFilesThatNoViewHas(t *testing.T) {
 		"a later revision":    {{Path: "/c", Rev: 11}},
 		"a negative revision": {{Path: "/c", Rev: -1}},
 		"a wrong path":        {{Path: "c", Rev: 7}},
-		"a large value":       {{Path: "/c", Rev: 7, Value: make([]byte, LargestValue+1)}},
+		"a large value":       {{Path: "/c", Rev: 7, Value: make([]byte, MaxValue+1)}},
 		"large fields":        {{Path: "/c", Rev: 7, Fields: make([]byte, MaxFields+1)}},
 	} {
 		_, err := s.Fork(Config{}, 10, 10, changes)

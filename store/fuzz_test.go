@@ -96,7 +96,7 @@ func FuzzApply(f *testing.F) {
 		} else if o.rec != nil {
 			again, err = EncodeStep(&stepsOf([]op{o})[0])
 		}
-		if d.format > 0 && (errors.As(err, new(*LettersError)) || len(d.steps) > MostSteps || len(m) > maxMutation) {
+		if d.format > 0 && (errors.As(err, new(*LettersError)) || len(d.steps) > MaxSteps || len(m) > maxMutation) {
 			return // only another release proposes this
 		}
 		assert.Equal(t, nil, err)

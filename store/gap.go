@@ -91,7 +91,7 @@ func (h *history) addGap(g Gap, rev int64) error {
 func (h *history) dropOldGaps() {
 	for len(h.gaps) > 0 && h.gaps[0].After < h.floor {
 		end := h.gaps[0].Before
-		for h.first < h.next && h.slot(h.first).cur.seqn <= end {
+		for h.first < h.next && h.entry(h.first).cur.seqn <= end {
 			h.dropOldest()
 		}
 		h.floor, h.last, h.gaps = max(h.floor, end), max(h.last, end), h.gaps[1:]

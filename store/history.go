@@ -5,20 +5,20 @@ import (
 	"sort"
 )
 
-// history is the list of kept changes, in order. Slot i is change number i since the store began. A
+// history is the list of kept changes, in order. Entry i is change number i since the store began. A
 // history is a value: the writer works on its own copy and publishes it with the state. Published
-// slots are never written again; the writer only fills slots and chunk pointers beyond their end.
+// entries are never written again; the writer only fills entries and chunk pointers beyond their end.
 type history struct {
-	chunks []*chunk // chunks[0] begins with slot base*chunkSize
+	chunks []*chunk // chunks[0] begins with entry base*chunkSize
 	base   int64
-	first  int64 // slots [first, next) are kept
+	first  int64 // entries [first, next) are kept
 	next   int64
-	tidied int64 // the tree still has the tombstones of the dropped slots [tidied, first)
+	tidied int64 // the tree still has the tombstones of the dropped entries [tidied, first)
 
-	epoch *epoch // gives access to the slots that the writer adds after this history is published
+	epoch *epoch // gives access to the entries that the writer adds after this history is published
 	gaps  []Gap  // gaps are in ascending order, and none begins below the floor. The elements are never modified.
 
-	renewals renewals // the latest renewals of sessions, which take no history slots
+	renewals renewals // the latest renewals of sessions, which take no history entries
 
 	// founded is the revision after which the cluster began, or 0 if that is unknown. While it equals
 	// floor, the history has all changes of the cluster.
@@ -28,12 +28,12 @@ type history struct {
 	// seqns > floor.
 	floor  int64
 	last   int64 // the seqn of the newest change; floor if none is kept
-	events int   // the number of kept slots that change a file rather than a directory
-	bytes  int64 // the sum of the kept slots' costs
+	events int   // the number of kept entries that change a file rather than a directory
+	bytes  int64 // the sum of the kept entries' costs
 }
 
 // emptyHistory returns a history without changes that begins after revision rev. The number of its first
-// slot is from, rounded up to the start of a chunk.
+// entry is from, rounded up to the start of a chunk.
 func emptyHistory(from, rev int64) history {
 	at := (from + chunkSize - 1) &^ (chunkSize - 1)
 	return history{base: at >> chunkBits, first: at, next: at, tidied: at, floor: rev, last: rev}
@@ -58,32 +58,32 @@ const (
 	chunkSize = 1 << chunkBits
 )
 
-type chunk [chunkSize]slot
+type chunk [chunkSize]historyEntry
 
-// slot is one change in the history: the new version of a path, and the version that it replaced. So the
-// replaced version remains readable even after its own slot was dropped.
-type slot struct {
+// historyEntry is one change in the history: the new version of a path, and the version that it replaced.
+// So the replaced version remains readable even after its own entry was dropped.
+type historyEntry struct {
 	cur, old *version
-	cost     uint32 // bytes that the history keeps alive for this slot
-	event    bool   // the slot changes a file, not a directory, so watches report it
+	cost     uint32 // bytes that the history keeps alive for this entry
+	event    bool   // the entry changes a file, not a directory, so watches report it
 	dead     bool   // the change deletes the file or directory
-	joined   bool   // the next slot has the same seqn; both are dropped together
+	joined   bool   // the next entry has the same seqn; both are dropped together
 }
 
-// slotCost is the memory of a slot without the bytes of its records: slot, version
+// historyEntryCost is the memory of an entry without the bytes of its records: entry, version
 // and the allocator's rounding.
-const slotCost = 96
+const historyEntryCost = 96
 
-// slot returns history slot number i. The slot may lie beyond the end of h, if the writer has added it
+// entry returns history entry number i. The entry may lie beyond the end of h, if the writer has added it
 // since h was published, and h.epoch lists it.
-func (h *history) slot(i int64) *slot {
+func (h *history) entry(i int64) *historyEntry {
 	if i >= h.next {
 		return &h.epoch.chunks[h.epoch.chunkIndex(i)][i&(chunkSize-1)]
 	}
 	return &h.chunks[i>>chunkBits-h.base][i&(chunkSize-1)]
 }
 
-// add appends a slot for v, which replaces old. The seqn of v is h.last or higher.
+// add appends an entry for v, which replaces old. The seqn of v is h.last or higher.
 func (h *history) add(v, old *version) {
 	v.idx = h.next
 	h.linkVersions(v, old.withoutRenewals())
@@ -93,11 +93,11 @@ func (h *history) add(v, old *version) {
 		h.epoch.chunks[h.epoch.chunkIndex(h.next)] = c
 	}
 
-	s := h.slot(v.idx)
+	s := h.entry(v.idx)
 	s.cur, s.old = v, old
 	s.event = v.kind() == kindSet || v.kind() == kindDel
 	s.dead = !v.isLiving()
-	s.cost = slotCost
+	s.cost = historyEntryCost
 	if old != nil {
 		s.cost += uint32(len(old.record()))
 	}
@@ -105,7 +105,7 @@ func (h *history) add(v, old *version) {
 		s.cost += uint32(len(v.record()))
 	}
 	if h.next > h.first && h.last == v.seqn {
-		h.slot(h.next - 1).joined = true
+		h.entry(h.next - 1).joined = true
 	}
 
 	if s.event {
@@ -116,11 +116,11 @@ func (h *history) add(v, old *version) {
 	h.next++
 }
 
-// dropOldest drops the slots of the oldest seqn. The tree keeps their tombstones until
+// dropOldest drops the entries of the oldest seqn. The tree keeps their tombstones until
 // removeTombstones.
 func (h *history) dropOldest() {
 	for more := true; more; h.first++ {
-		s := h.slot(h.first)
+		s := h.entry(h.first)
 		h.bytes -= int64(s.cost)
 		if s.event {
 			h.events--
@@ -131,7 +131,7 @@ func (h *history) dropOldest() {
 	}
 }
 
-// freeChunks frees the chunks whose slots are dropped, and whose tombstones have been removed. It has to
+// freeChunks frees the chunks whose entries are dropped, and whose tombstones have been removed. It has to
 // copy the slice, because old views use it. Since the slice is long, this waits until 1/64 of the chunks
 // are empty.
 func (h *history) freeChunks() {
@@ -143,13 +143,13 @@ func (h *history) freeChunks() {
 	h.base += int64(n)
 }
 
-// firstSlotFrom returns the first kept slot whose seqn is at least seqn.
-func (h *history) firstSlotFrom(seqn int64) int64 {
+// firstEntryFrom returns the first kept entry whose seqn is at least seqn.
+func (h *history) firstEntryFrom(seqn int64) int64 {
 	if seqn > h.last {
 		return h.next
 	}
 	n := sort.Search(int(h.next-h.first), func(i int) bool {
-		return h.slot(h.first+int64(i)).cur.seqn >= seqn
+		return h.entry(h.first+int64(i)).cur.seqn >= seqn
 	})
 	return h.first + int64(n)
 }
@@ -160,8 +160,8 @@ func (h *history) lastChange(at int64) int64 {
 	if at >= h.last {
 		return h.last
 	}
-	if i := h.firstSlotFrom(at + 1); i > h.first {
-		return h.slot(i - 1).cur.seqn
+	if i := h.firstEntryFrom(at + 1); i > h.first {
+		return h.entry(i - 1).cur.seqn
 	}
 	return h.floor
 }

@@ -50,5 +50,5 @@ func (o *hold) headroomFor(before, now *history) headroom {
 // change.
 func (r headroom) keepsOldest(h *history, limits Config) bool {
 	return h.events-r.events <= limits.History && h.bytes-r.bytes <= limits.HistoryBytes &&
-		h.slot(h.first).cur.seqn > r.after
+		h.entry(h.first).cur.seqn > r.after
 }

@@ -49,7 +49,7 @@ func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 // directory's files and reading the history, because either search may be the short one.
 func (v View) searchLastChange(dir string, limit int64) (rev int64, ok bool) {
 	h, notes := &v.st.hist, &v.pages.changes
-	end := h.firstSlotFrom(v.at + 1)
+	end := h.firstEntryFrom(v.at + 1)
 	from, rev := notes.find(v, dir, end)
 	for look, to := int64(fewChanges), end; ; look *= 2 {
 		if rev == 0 || to-from > fewChanges {
@@ -103,7 +103,7 @@ func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 // ctl.DeletionMark file, or 0.
 func (v View) lastDeletionMark(dir string) int64 {
 	h := &v.st.hist
-	for f := v.versionOf(ctl.DeletionMark(dir)); f != nil; f = h.slot(f.idx).old {
+	for f := v.versionOf(ctl.DeletionMark(dir)); f != nil; f = h.entry(f.idx).old {
 		kept := f.idx >= h.first
 		if event := f.isFile() || f.kind() == kindDel && kept; event && string(f.record().value()) != ctl.NoDeletion {
 			return f.seqn
@@ -120,8 +120,8 @@ func (v View) lastDeletionMark(dir string) int64 {
 func (v View) ChangedPaths() (changes iter.Seq2[int64, string], floor int64) {
 	h := &v.st.hist
 	return func(yield func(int64, string) bool) {
-		for i := h.firstSlotFrom(v.at+1) - 1; i >= h.first; i-- {
-			if s := h.slot(i); s.event && !yield(s.cur.seqn, s.cur.record().path()) {
+		for i := h.firstEntryFrom(v.at+1) - 1; i >= h.first; i-- {
+			if s := h.entry(i); s.event && !yield(s.cur.seqn, s.cur.record().path()) {
 				return
 			}
 		}
@@ -133,8 +133,8 @@ func (v View) ChangedPaths() (changes iter.Seq2[int64, string], floor int64) {
 // the examined changes matches, it returns the revision before them.
 func (v View) LastChangeOf(rev int64, look int, matches func(path string) bool) int64 {
 	h, seqn := &v.st.hist, int64(0)
-	for i := h.firstSlotFrom(min(rev, v.at)+1) - 1; i >= h.first; i-- {
-		s := h.slot(i)
+	for i := h.firstEntryFrom(min(rev, v.at)+1) - 1; i >= h.first; i-- {
+		s := h.entry(i)
 		if s.cur.seqn != seqn && look <= 0 {
 			return seqn - 1
 		}
@@ -159,12 +159,12 @@ type changeNotes struct {
 	byDir dirMap[changeNote]
 }
 
-// changeNote says that the latest change in a directory before slot end was at revision rev.
+// changeNote says that the latest change in a directory before history entry end was at revision rev.
 type changeNote struct{ end, rev int64 }
 
-// find returns what the cache knows about dir, for a view whose history ends before slot end. rev is the
-// revision of the directory's latest change before slot from, or 0 if that is unknown. The caller still
-// has to search the slots [from, end).
+// find returns what the cache knows about dir, for a view whose history ends before entry end. rev is the
+// revision of the directory's latest change before entry from, or 0 if that is unknown. The caller still
+// has to search the entries [from, end).
 func (c *changeNotes) find(v View, dir string, end int64) (from, rev int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,14 +204,15 @@ func (m *dirMap[T]) put(dir string, entry *T, limit int) {
 }
 
 // lastChangeIn returns the revision of the latest change of a file in a directory, or of the directory's
-// ctl.DeletionMark, in the slots [from, end), or 0. It also returns 0 if the caller has given up.
+// ctl.DeletionMark, in the history entries [from, end), or 0. It also returns 0 if the caller has given
+// up.
 func (v View) lastChangeIn(dir string, from, end int64) int64 {
 	if from >= end {
 		return 0
 	}
 	mark := ctl.DeletionMark(dir)
 	for i := end - 1; i >= from && !v.hasEnded(); i-- {
-		s := v.st.hist.slot(i)
+		s := v.st.hist.entry(i)
 		if !s.event {
 			continue
 		}

@@ -353,7 +353,7 @@ func (c *listingCache) getMarks(key pageKey) listingMarks {
 func (p *listingMarks) update(l listing) bool {
 	v := l.view
 	h, then := &v.st.hist, View{v.st, p.key.rev, v.pages, v.ended}
-	from, to := h.firstSlotFrom(then.at+1), h.firstSlotFrom(v.at+1)
+	from, to := h.firstEntryFrom(then.at+1), h.firstEntryFrom(v.at+1)
 	if then.at < max(1, h.floor) || to-from > int64(max(p.total, maxCorrected)) {
 		return false
 	}
@@ -363,7 +363,7 @@ func (p *listingMarks) update(l listing) bool {
 		if v.hasEnded() {
 			return false
 		}
-		s := h.slot(i)
+		s := h.entry(i)
 		if !s.event || s.cur.isFile() == s.old.isFile() {
 			continue
 		}

@@ -46,15 +46,15 @@ func (v View) SearchLog(s LogSearch) Log {
 		return l
 	}
 
-	i, next := h.firstSlotFrom(before)-1, func(i int64) int64 { return i - 1 }
+	i, next := h.firstEntryFrom(before)-1, func(i int64) int64 { return i - 1 }
 	if !s.Glob.hasWildcard() {
-		i = h.asOf(v.st.tree.newestVersion(s.Glob.String()), before-1).slotIndex()
-		next = func(i int64) int64 { return h.slot(i).old.slotIndex() }
+		i = h.asOf(v.st.tree.newestVersion(s.Glob.String()), before-1).historyIndex()
+		next = func(i int64) int64 { return h.entry(i).old.historyIndex() }
 	}
 
 	seqn, selected := int64(0), 0 // the present revision, and the number of its selected changes so far
 	for ; i >= h.first; i = next(i) {
-		c := h.slot(i)
+		c := h.entry(i)
 		if c.cur.seqn != seqn {
 			if len(l.Events) >= s.Limit || s.Look <= 0 {
 				l.Next = seqn
@@ -86,9 +86,9 @@ func (s *LogSearch) selects(path string) bool {
 // ok is false if these paths and their changes are more than a few thousand, or if Log is quicker.
 func (v View) FewChanges(g Glob, before int64) (events []Event, ok bool) {
 	h := &v.st.hist
-	slots, ok := v.st.changesOf(g, h.first, h.firstSlotFrom(min(before, v.at+1)), maxWhole)
-	for _, i := range slices.Backward(slots) {
-		events = append(events, h.slot(i).toEvent())
+	entries, ok := v.st.changesOf(g, h.first, h.firstEntryFrom(min(before, v.at+1)), maxWhole)
+	for _, i := range slices.Backward(entries) {
+		events = append(events, h.entry(i).toEvent())
 	}
 	return events, ok
 }
@@ -100,11 +100,11 @@ func (v View) Revisions(rev int64, most int) iter.Seq[[]Event] {
 	return func(yield func([]Event) bool) {
 		h := &v.st.hist
 		var events []Event
-		for end := h.firstSlotFrom(min(rev, v.at) + 1); end > h.first; {
+		for end := h.firstEntryFrom(min(rev, v.at) + 1); end > h.first; {
 			begin := h.beginOfRevision(end - 1)
 			events = events[:0]
 			for i := begin; i < end && len(events) < most; i++ {
-				if s := h.slot(i); s.event {
+				if s := h.entry(i); s.event {
 					events = append(events, s.toEvent())
 				}
 			}
@@ -115,22 +115,22 @@ func (v View) Revisions(rev int64, most int) iter.Seq[[]Event] {
 	}
 }
 
-// beginOfRevision returns the first slot of the revision of slot i.
+// beginOfRevision returns the first entry of the revision of entry i.
 func (h *history) beginOfRevision(i int64) int64 {
 	for range shortRevision {
-		if i == h.first || !h.slot(i-1).joined {
+		if i == h.first || !h.entry(i-1).joined {
 			return i
 		}
 		i--
 	}
-	return h.firstSlotFrom(h.slot(i).cur.seqn)
+	return h.firstEntryFrom(h.entry(i).cur.seqn)
 }
 
 // FieldsAt returns the different metadata of the changes of a kept revision, in their order. The result
 // must not be modified. It is cached for a revision with many changes, such as the deletion of a range.
 func (v View) FieldsAt(rev int64) [][]byte {
 	h := &v.st.hist
-	begin, end := h.firstSlotFrom(rev), h.firstSlotFrom(min(rev, v.at)+1)
+	begin, end := h.firstEntryFrom(rev), h.firstEntryFrom(min(rev, v.at)+1)
 	isCached := end-begin > maxWhole
 	if isCached {
 		if fields, ok := v.pages.fields.find(rev, begin); ok {
@@ -141,7 +141,7 @@ func (v View) FieldsAt(rev int64) [][]byte {
 	var all [][]byte
 	seen := make(map[string]bool)
 	for i := begin; i < end; i++ {
-		s := h.slot(i)
+		s := h.entry(i)
 		fields := s.cur.record().fields()
 		if !s.event || len(all) > 0 && bytes.Equal(fields, all[len(all)-1]) || seen[string(fields)] {
 			continue
@@ -155,7 +155,7 @@ func (v View) FieldsAt(rev int64) [][]byte {
 	return all
 }
 
-// revisionFields is the result of FieldsAt for the revision rev, whose first slot is begin.
+// revisionFields is the result of FieldsAt for the revision rev, whose first entry is begin.
 type revisionFields struct {
 	rev, begin int64
 	fields     [][]byte
@@ -191,17 +191,17 @@ func (c *fieldsCache) put(r revisionFields) {
 func (v View) ChangesAt(rev int64) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		h := &v.st.hist
-		for i := h.firstSlotFrom(rev); rev <= v.at && i < h.next && h.slot(i).cur.seqn == rev; i++ {
-			if s := h.slot(i); s.event && !yield(s.toEvent()) {
+		for i := h.firstEntryFrom(rev); rev <= v.at && i < h.next && h.entry(i).cur.seqn == rev; i++ {
+			if s := h.entry(i); s.event && !yield(s.toEvent()) {
 				return
 			}
 		}
 	}
 }
 
-// slotIndex returns the number of v's slot in the history. It returns the constant unhistoric if v is
+// historyIndex returns the number of v's entry in the history. It returns the constant unhistoric if v is
 // nil or came from a snapshot.
-func (v *version) slotIndex() int64 {
+func (v *version) historyIndex() int64 {
 	if v == nil {
 		return unhistoric
 	}

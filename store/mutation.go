@@ -44,11 +44,11 @@ func encodeOne(kind byte, path string, fields, value []byte, rev int64) ([]byte,
 		return nil, err
 	}
 
-	if len(fields) > 0 || len(value) > MaxValue || kind&persistent != 0 {
+	if len(fields) > 0 || len(value) > MaxValueOfFormat0 || kind&persistent != 0 {
 		format = max(format, 1)
 	}
-	if len(value) > LargestValue {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrValueTooLarge, len(value), LargestValue)
+	if len(value) > MaxValue {
+		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrValueTooLarge, len(value), MaxValue)
 	}
 
 	var few [maxFormatLen + 1 + binary.MaxVarintLen64]byte

@@ -94,7 +94,7 @@ type ownerIndex struct {
 	byOwner map[string]*ownedFiles
 	size    int   // the number of files that were added
 	gone    int   // the number of files that were since overwritten or deleted
-	next    int64 // the first history slot that has not been examined
+	next    int64 // the first history entry that has not been examined
 	since   int64 // the index is complete only for views at this revision or later
 
 	lastOwner []byte      // the value of the file that was added last; neighbours often share it
@@ -155,7 +155,7 @@ func (c *ownerCache) lookUp(v View, dir, owner string) (files []arrival, ok bool
 
 // indexOwners reads all files below dir.
 func (v View) indexOwners(dir string) *ownerIndex {
-	x := &ownerIndex{byOwner: make(map[string]*ownedFiles), next: v.st.hist.firstSlotFrom(v.at + 1), since: v.at}
+	x := &ownerIndex{byOwner: make(map[string]*ownedFiles), next: v.st.hist.firstEntryFrom(v.at + 1), since: v.at}
 	v.eachFileBelow(dir, x.add)
 	return x
 }
@@ -196,7 +196,7 @@ func (x *ownerIndex) add(path string, f *version) {
 // history lacks the changes, reading the files is quicker, or too many entries of x are outdated.
 func (x *ownerIndex) follow(v View, dir string) bool {
 	h, prefix := &v.st.hist, dirPrefix(dir)
-	end := h.firstSlotFrom(v.at + 1)
+	end := h.firstEntryFrom(v.at + 1)
 	if end <= x.next {
 		return true
 	}
@@ -205,7 +205,7 @@ func (x *ownerIndex) follow(v View, dir string) bool {
 	}
 
 	for ; x.next < end; x.next++ {
-		s := h.slot(x.next)
+		s := h.entry(x.next)
 		path := s.cur.record().path()
 		if !s.event || !strings.HasPrefix(path, prefix) {
 			continue

@@ -231,18 +231,18 @@ func (v View) hasNewer(r Range, rev int64) bool {
 		return false
 	}
 	if rev >= h.floor {
-		if i := h.firstSlotFrom(rev + 1); h.next-i <= int64(v.countFiles(r)) {
+		if i := h.firstEntryFrom(rev + 1); h.next-i <= int64(v.countFiles(r)) {
 			return v.hasChangesFrom(r, i)
 		}
 	}
 	return !v.holdsForAll(r, func(f *version) bool { return f.seqn <= rev })
 }
 
-// hasChangesFrom reports whether a file in the range was set by a change from slot i on, and still
-// exists.
+// hasChangesFrom reports whether a file in the range was set by a change from history entry i on, and
+// still exists.
 func (v View) hasChangesFrom(r Range, i int64) bool {
 	for ; i < v.st.hist.next; i++ {
-		s := v.st.hist.slot(i)
+		s := v.st.hist.entry(i)
 		if !s.event || s.dead {
 			continue
 		}
@@ -258,12 +258,12 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 const usualDepth = 8
 
 // ExtraCost returns what applying a mutation costs in addition to its length, in bytes. That is
-// EntryWeight for each file in one of its ranges, and for each step above MaxSteps, and the size of the new
-// directories of deep paths.
+// EntryWeight for each file in one of its ranges, and for each step above MaxStepsOfFormat0, and the size
+// of the new directories of deep paths.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
 	_ = eachStep(mutation, func(o op, _ []byte) error {
-		if steps++; steps > MaxSteps {
+		if steps++; steps > MaxStepsOfFormat0 {
 			cost += EntryWeight
 		}
 		if deep := nameCount(o.path) - usualDepth; deep > 0 && o.rec.kind() == kindSet && !v.versionOf(parentDir(o.path)).isDir() {

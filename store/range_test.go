@@ -281,12 +281,12 @@ func TestWatchLargeRange(t *testing.T) {
 // be copied.
 func TestLargeNeedsFormat(t *testing.T) {
 	s, _ := rangeTest(t)
-	value, err := EncodeSet("/a", make([]byte, MaxValue+1), Clobber)
+	value, err := EncodeSet("/a", make([]byte, MaxValueOfFormat0+1), Clobber)
 	assert.Equal(t, nil, err)
-	half := Step{Kind: Set, Path: "/h", Value: make([]byte, MaxValue/2+1)}
+	half := Step{Kind: Set, Path: "/h", Value: make([]byte, MaxValueOfFormat0/2+1)}
 	values, err := EncodeTxn([]Step{half, {Kind: Set, Path: "/i", Value: half.Value}})
 	assert.Equal(t, nil, err)
-	steps := make([]Step, MostSteps)
+	steps := make([]Step, MaxSteps)
 	for i := range steps {
 		steps[i] = Step{Kind: Set, Path: fmt.Sprint("/b/", i)}
 	}
@@ -310,12 +310,12 @@ func TestLargeNeedsFormat(t *testing.T) {
 		assert.T(t, errors.Is(err, ErrValueTooLarge) ||
 			errors.Is(err, ErrTxnSteps) && err.Error() == "a transaction has 1 to 128 steps", err)
 	}
-	plain, err := EncodeTxn(steps[:MaxSteps])
+	plain, err := EncodeTxn(steps[:MaxStepsOfFormat0])
 	assert.T(t, err == nil && FormatOf(plain) == 0, err)
 	for i := range steps {
 		steps[i].Path = fmt.Sprintf("/%03d%s", i, strings.Repeat("a", MaxPath-4))
 	}
-	steps[0].Value = make([]byte, LargestValue)
+	steps[0].Value = make([]byte, MaxValue)
 	_, err = EncodeTxn(steps)
 	assert.T(t, errors.Is(err, ErrValueTooLarge), "no frame between nodes could have it", err)
 }

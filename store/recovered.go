@@ -77,8 +77,8 @@ func (w *writer) canGoBackTo(rev int64) bool {
 	if _, in := h.gapAt(rev); in || rev < h.floor {
 		return false
 	}
-	for i := h.firstSlotFrom(rev + 1); i < h.next; i++ {
-		if !ctl.Contains(h.slot(i).cur.record().path()) {
+	for i := h.firstEntryFrom(rev + 1); i < h.next; i++ {
+		if !ctl.Contains(h.entry(i).cur.record().path()) {
 			return false
 		}
 	}

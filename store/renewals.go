@@ -10,7 +10,7 @@ import (
 // A renewal is a mutation whose only change sets the file of a session that exists, without
 // Step.Persistent. 10,000 sessions make 5,000 of them a second, which would push all other changes out
 // of the history. So from RenewalsFormat on, a renewal changes the tree as any write does, but takes
-// no slot of the history. The latest renewals are in a short list next to it:
+// no entry of the history. The latest renewals are in a short list next to it:
 //
 //   - The newest tree is exact, and so is each revision that the list covers.
 //   - An earlier revision has the right sessions, but their files can be those of earlier writes.
@@ -36,7 +36,7 @@ func IsSession(path string) bool {
 	return ok && !strings.Contains(name, "/")
 }
 
-// renewal is the version of a session's file that a renewal has written. It has no history slot of its
+// renewal is the version of a session's file that a renewal has written. It has no history entry of its
 // own. In the path's chain of versions it stands in for renewal.kept, and has the same idx.
 type renewal struct {
 	version          // must be the first field: see asRenewal
@@ -64,37 +64,37 @@ func (v *version) withoutRenewals() *version {
 	return v
 }
 
-// renewals lists the latest renewals, in order. Like a history it is a value, and published slots
+// renewals lists the latest renewals, in order. Like a history it is a value, and published entries
 // are never written again.
 type renewals struct {
-	slots []slot
-	first int64 // the sequence number of the renewal in slots[0]
+	entries []historyEntry
+	first   int64 // the sequence number of the renewal in entries[0]
 	// floor is the seqn of the latest renewal that the list lacks. It is meaningful only if it is above
 	// the floor of the history.
 	floor int64
-	bytes int64 // the sum of the slots' costs
+	bytes int64 // the sum of the entries' costs
 }
 
 // next returns the number of the next renewal.
-func (l *renewals) next() int64 { return l.first + int64(len(l.slots)) }
+func (l *renewals) next() int64 { return l.first + int64(len(l.entries)) }
 
-// indexFrom returns the index of the first slot whose seqn is at least seqn.
+// indexFrom returns the index of the first entry whose seqn is at least seqn.
 func (l *renewals) indexFrom(seqn int64) int {
-	return sort.Search(len(l.slots), func(i int) bool { return l.slots[i].cur.seqn >= seqn })
+	return sort.Search(len(l.entries), func(i int) bool { return l.entries[i].cur.seqn >= seqn })
 }
 
 // lastUpTo returns the seqn of the latest listed renewal up to a revision, or 0.
 func (l *renewals) lastUpTo(rev int64) int64 {
 	if i := l.indexFrom(rev + 1); i > 0 {
-		return l.slots[i-1].cur.seqn
+		return l.entries[i-1].cur.seqn
 	}
 	return 0
 }
 
-// slotOf returns the slot of a renewal, or nil if the list does not have it.
-func (l *renewals) slotOf(r *renewal) *slot {
-	if i := r.number - l.first; 0 <= i && i < int64(len(l.slots)) && l.slots[i].cur == &r.version {
-		return &l.slots[i]
+// entryOf returns the entry of a renewal, or nil if the list does not have it.
+func (l *renewals) entryOf(r *renewal) *historyEntry {
+	if i := r.number - l.first; 0 <= i && i < int64(len(l.entries)) && l.entries[i].cur == &r.version {
+		return &l.entries[i]
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (l *renewals) slotOf(r *renewal) *slot {
 // versionBefore returns the version that precedes r, for a search back to revision at. If the list does
 // not reach back that far, it skips to the last version that is not a renewal.
 func (l *renewals) versionBefore(r *renewal, at int64) *version {
-	if s := l.slotOf(r); s != nil && at >= l.floor {
+	if s := l.entryOf(r); s != nil && at >= l.floor {
 		return s.old
 	}
 	return r.kept
@@ -110,10 +110,10 @@ func (l *renewals) versionBefore(r *renewal, at int64) *version {
 
 // trim drops the oldest renewals until the limits are met. It drops none from number keep on.
 func (l *renewals) trim(limits Config, keep int64) {
-	for l.first < keep && (len(l.slots) > limits.History/renewalsShare || l.bytes > limits.HistoryBytes/renewalsShare) {
-		oldest := &l.slots[0]
+	for l.first < keep && (len(l.entries) > limits.History/renewalsShare || l.bytes > limits.HistoryBytes/renewalsShare) {
+		oldest := &l.entries[0]
 		l.floor, l.bytes = oldest.cur.seqn, l.bytes-int64(oldest.cost)
-		l.slots, l.first = l.slots[1:], l.first+1 // the memory is freed when append next reallocates
+		l.entries, l.first = l.entries[1:], l.first+1 // the memory is freed when append next reallocates
 	}
 }
 
@@ -144,8 +144,8 @@ func (w *writer) applyRenewal(seqn int64, set record) {
 
 	list := &w.hist.renewals
 	r.number = list.next()
-	s := slot{cur: &r.version, old: old, cost: uint32(slotCost + len(old.record())), event: true}
-	list.slots, list.bytes = append(list.slots, s), list.bytes+int64(s.cost)
+	s := historyEntry{cur: &r.version, old: old, cost: uint32(historyEntryCost + len(old.record())), event: true}
+	list.entries, list.bytes = append(list.entries, s), list.bytes+int64(s.cost)
 }
 
 // putRenewal replaces the file of a session, and returns its new and its old version. It copies the

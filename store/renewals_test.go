@@ -151,7 +151,7 @@ func TestRecentRenewalsAreExact(t *testing.T) {
 			assert.Equal(t, filesButFormat(want), filesButFormat(got))
 			assert.Equal(t, want.Rev(), got.Rev())
 		}
-		renewals := len(p.lean.now.Load().hist.renewals.slots)
+		renewals := len(p.lean.now.Load().hist.renewals.entries)
 		assert.T(t, renewals > 50)
 		assert.Equal(t, p.lean.Sizes().Changes+renewals, p.all.Sizes().Changes, "an earlier format keeps them all")
 		checkTree(t, p.lean)
@@ -178,7 +178,7 @@ func TestOldRenewalsAreLeftOut(t *testing.T) {
 		}
 
 		first, list := p.lean.FirstKept(), p.lean.now.Load().hist.renewals
-		assert.T(t, list.floor > 0 && len(list.slots) <= max(5, p.lean.cfg.History/renewalsShare), len(list.slots))
+		assert.T(t, list.floor > 0 && len(list.entries) <= max(5, p.lean.cfg.History/renewalsShare), len(list.entries))
 		for rev := first; rev <= p.all.Offered(); rev++ {
 			want, _ := p.all.At(rev)
 			got, _ := p.lean.At(rev)

@@ -25,8 +25,8 @@ func (v View) Changes(after int64) (iter.Seq[Event], []Gap, error) {
 
 	gaps := slices.DeleteFunc(slices.Clone(h.gaps), func(g Gap) bool { return g.Before <= after || g.Before > v.at })
 	return func(yield func(Event) bool) {
-		for i, end := h.firstSlotFrom(after+1), h.firstSlotFrom(v.at+1); i < end; i++ {
-			if s := h.slot(i); s.event && !yield(s.toEvent()) {
+		for i, end := h.firstEntryFrom(after+1), h.firstEntryFrom(v.at+1); i < end; i++ {
+			if s := h.entry(i); s.event && !yield(s.toEvent()) {
 				return
 			}
 		}
@@ -42,7 +42,7 @@ type Replayer struct {
 	w    writer
 	at   int64 // the latest revision that has been replayed
 	more bool  // further changes of the latest revision are still to come
-	kept int64 // the first slot of the latest revision; trimming stops there
+	kept int64 // the first entry of the latest revision; trimming stops there
 	err  error
 
 	renewed int64 // the highest revision of a file passed to SetSession

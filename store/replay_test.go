@@ -127,7 +127,7 @@ func TestReplayRefusesChangesThatCannotFollow(t *testing.T) {
 		"a deleted directory":         {{Seqn: 7, Path: "/a", Del: true}},
 		"a wrong path":                {{Seqn: 7, Path: "c"}},
 		"the root":                    {{Seqn: 7, Path: "/"}},
-		"a large value":               {{Seqn: 7, Path: "/c", Value: make([]byte, MaxValue+1)}},
+		"a large value":               {{Seqn: 7, Path: "/c", Value: make([]byte, MaxValueOfFormat0+1)}},
 		"large fields":                {{Seqn: 7, Path: "/c", Fields: make([]byte, MaxFields+1)}},
 		"a missed write":              {{Seqn: 8, Path: "/a/b", Created: 4, Writes: 4}},
 		"a missed deletion":           {{Seqn: 8, Path: "/a/b", Created: 8, Writes: 1}},

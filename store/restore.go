@@ -30,7 +30,7 @@ func (f *File) check() error {
 	switch err := CheckStoredPath(f.Path); {
 	case err != nil:
 		return err
-	case len(f.Value) > LargestValue, len(f.Fields) > MaxFields:
+	case len(f.Value) > MaxValue, len(f.Fields) > MaxFields:
 		return ErrValueTooLarge
 	case f.Path == "/":
 		return ErrIsDir
@@ -61,7 +61,7 @@ func (s *Store) Successor(applied, rev int64, files iter.Seq[File]) (*Store, err
 	return next, next.loadFiles(s.now.Load().hist.next+leap, applied, rev, files)
 }
 
-// leap is how far a successor's history slot numbers begin ahead of the current store's. The current
+// leap is how far a successor's history entry numbers begin ahead of the current store's. The current
 // store uses the numbers in between until the successor replaces it, and never needs that many.
 const leap = 1 << 40
 
@@ -84,7 +84,7 @@ func (s *Store) Replace(next *Store) error {
 	return nil
 }
 
-// loadFiles sets the first state of a store: only files, and a history that begins at slot at. Slot
+// loadFiles sets the first state of a store: only files, and a history that begins at entry at. Entry
 // numbers continue from a store to its successor, because watches that wait for later revisions
 // stay open.
 func (s *Store) loadFiles(at, applied, rev int64, files iter.Seq[File]) error {

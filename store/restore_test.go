@@ -130,7 +130,7 @@ func TestRestoreBad(t *testing.T) {
 		{{Path: "/a", Rev: 1}, {Path: "/a", Rev: 1}},
 		{{Path: "/a", Rev: 1}, {Path: "/a/b", Rev: 1}},
 		{{Path: "/a/b", Rev: 1}, {Path: "/a", Rev: 1}},
-		{{Path: "/a", Value: make([]byte, LargestValue+1), Rev: 1}},
+		{{Path: "/a", Value: make([]byte, MaxValue+1), Rev: 1}},
 		{{Path: "/a", Rev: 1, Fields: make([]byte, MaxFields+1)}},
 	} {
 		_, err := Restore(Config{}, 9, 7, slices.Values(files))
@@ -143,10 +143,10 @@ func TestRestoreBad(t *testing.T) {
 // A read of the past restores only a part of a tree. That part lacks /ctl/format, but can have a value
 // that needs format 1.
 func TestRestoreLargeValueWithoutFormat(t *testing.T) {
-	st, err := Restore(Config{}, 1, 1, slices.Values([]File{{Path: "/a", Value: make([]byte, LargestValue), Rev: 1}}))
+	st, err := Restore(Config{}, 1, 1, slices.Values([]File{{Path: "/a", Value: make([]byte, MaxValue), Rev: 1}}))
 	assert.Equal(t, nil, err)
 	value, _ := st.View().Get("/a")
-	assert.Equal(t, LargestValue, len(value))
+	assert.Equal(t, MaxValue, len(value))
 }
 
 // TestRestoreAnyOrder restores the same files in different orders, and expects the same tree. Names

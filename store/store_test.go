@@ -15,7 +15,7 @@ import (
 )
 
 func TestEncodeLimits(t *testing.T) {
-	_, err := EncodeSet("/a", make([]byte, LargestValue+1), Clobber)
+	_, err := EncodeSet("/a", make([]byte, MaxValue+1), Clobber)
 	assert.T(t, errors.Is(err, ErrValueTooLarge), err)
 	name := strings.Repeat("x", MaxPath-1)
 	_, err = EncodeSet("/x"+name, nil, Clobber)
@@ -23,7 +23,7 @@ func TestEncodeLimits(t *testing.T) {
 	_, err = EncodeDel("a", Clobber)
 	assert.T(t, errors.Is(err, ErrBadPath), err)
 
-	value := bytes.Repeat([]byte("v"), MaxValue)
+	value := bytes.Repeat([]byte("v"), MaxValueOfFormat0)
 	m, err := EncodeSet("/"+name, value, Clobber)
 	assert.Equal(t, nil, err)
 	s, _ := New(Config{})
@@ -35,7 +35,7 @@ func TestEncodeLimits(t *testing.T) {
 // Apply also rejects mutations that no encoder would create.
 func TestMutationTooLarge(t *testing.T) {
 	s, _ := New(Config{})
-	big := append([]byte{formOne, 1}, makeRecord(kindSet, "/a", nil, make([]byte, MaxValue+1))...)
+	big := append([]byte{formOne, 1}, makeRecord(kindSet, "/a", nil, make([]byte, MaxValueOfFormat0+1))...)
 	long := append([]byte{formOne, 1}, makeRecord(kindSet, "/"+strings.Repeat("x", MaxPath), nil, nil)...)
 	results := s.Apply([]Entry{{1, big}, {2, long}, {3, nil}}, 3, nil)
 	assert.Equal(t, []error{ErrValueTooLarge, ErrBadPath, ErrBadMutation}, results)
@@ -145,7 +145,7 @@ func TestHistoryBytes(t *testing.T) {
 	s, _ := New(Config{HistoryBytes: bound})
 	var sets [3][]byte
 	for i := range sets {
-		sets[i], _ = EncodeSet(fmt.Sprint("/", i), make([]byte, LargestValue/2), Clobber)
+		sets[i], _ = EncodeSet(fmt.Sprint("/", i), make([]byte, MaxValue/2), Clobber)
 	}
 	for at := int64(1); at <= 200; at++ {
 		s.Apply([]Entry{{at, sets[at%3]}}, at, nil)
@@ -175,7 +175,7 @@ func TestLongChain(t *testing.T) {
 			if j := h.jumpTarget(v); j.seqn > at && j != v {
 				v = j
 			} else {
-				v = h.slot(v.idx).old
+				v = h.entry(v.idx).old
 			}
 		}
 		assert.T(t, v.seqn == at && h.asOf(newest, at) == v, at)

@@ -9,9 +9,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// MostSteps is the maximum number of steps of a transaction. Its values may have LargestValue bytes
+// MaxSteps is the maximum number of steps of a transaction. Its values may have MaxValue bytes
 // in total.
-const MostSteps = 512
+const MaxSteps = 512
 
 // Step is one step of a transaction.
 type Step struct {
@@ -71,9 +71,9 @@ func (e *StepError) Unwrap() error { return e.Err }
 //
 // Errors: ErrTxnSteps, ErrTxnNames, and ErrValueTooLarge for all values together; or a *StepError
 // with ErrBadPath, ErrValueTooLarge, ErrBadStep, or ErrNotDir for a set below another one. With
-// more than MaxSteps steps or MaxValue bytes, the transaction needs at least format 1.
+// more than MaxStepsOfFormat0 steps or MaxValueOfFormat0 bytes, the transaction needs at least format 1.
 func EncodeTxn(steps []Step) ([]byte, error) {
-	if len(steps) == 0 || len(steps) > MostSteps {
+	if len(steps) == 0 || len(steps) > MaxSteps {
 		return nil, fmt.Errorf("%w: %d", ErrTxnSteps, len(steps))
 	}
 	return EncodeCheckedTxn(steps)
@@ -93,15 +93,15 @@ const MaxChecks = 16
 func maxStepsIn(format int) int {
 	switch format {
 	case 0:
-		return MaxSteps
+		return MaxStepsOfFormat0
 	case 1:
-		return MostSteps + 1 // room for the step that EncodeTxnAfter adds
+		return MaxSteps + 1 // room for the step that EncodeTxnAfter adds
 	}
-	return MostSteps + MaxChecks
+	return MaxSteps + MaxChecks
 }
 
 // EncodeCheckedTxn is like EncodeTxn, but has room for MaxChecks more steps, which a node adds as checks
-// to a client's steps. With more than MostSteps+1 steps, the transaction needs format 2. It gets the
+// to a client's steps. With more than MaxSteps+1 steps, the transaction needs format 2. It gets the
 // lowest format that it can have.
 func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeTxnWithHead(nil, steps) }
 
@@ -118,7 +118,7 @@ func encodeTxnWithHead(head []byte, steps []Step) ([]byte, error) {
 		format = max(format, needs)
 	}
 
-	if values > MaxValue {
+	if values > MaxValueOfFormat0 {
 		format = max(format, 1)
 	}
 	for format < Format && len(steps) > maxStepsIn(format) {
@@ -291,7 +291,7 @@ func decodeTxn(steps []op, b []byte, format int) ([]op, error) {
 
 // countSteps returns how many encoded steps b has, up to the most of any transaction.
 func countSteps(b []byte) (n int) {
-	for ok := true; ok && len(b) > 0 && n < MostSteps+MaxChecks; n++ {
+	for ok := true; ok && len(b) > 0 && n < MaxSteps+MaxChecks; n++ {
 		_, b, ok = cutSized(b)
 	}
 	return n

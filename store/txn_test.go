@@ -276,7 +276,7 @@ func TestDeepTxnIsBounded(t *testing.T) {
 
 	s, _ := New(Config{})
 	var steps []Step
-	for i := range MostSteps {
+	for i := range MaxSteps {
 		steps = append(steps, Step{
 			Kind: Set,
 			Path: fmt.Sprintf("/x%03d", i) + strings.Repeat("/a", MaxNames-1),
@@ -287,7 +287,7 @@ func TestDeepTxnIsBounded(t *testing.T) {
 	_, err := EncodeTxn(steps)
 	assert.T(t, errors.Is(err, ErrTxnNames), err)
 	for i := range steps {
-		steps[i].Path = fmt.Sprintf("/x%03d", i) + strings.Repeat("/"+strings.Repeat("a", 127), MaxTxnNames/MostSteps-1)
+		steps[i].Path = fmt.Sprintf("/x%03d", i) + strings.Repeat("/"+strings.Repeat("a", 127), MaxTxnNames/MaxSteps-1)
 	}
 
 	m, err := EncodeTxn(steps)
@@ -327,7 +327,7 @@ func TestDecodeSteps(t *testing.T) {
 // Checks can come before the largest transaction. More than one of them need format 2, whose
 // mutations older nodes would refuse.
 func TestCheckedTxn(t *testing.T) {
-	steps := make([]Step, MostSteps)
+	steps := make([]Step, MaxSteps)
 	for i := range steps {
 		steps[i] = Step{Kind: Set, Path: fmt.Sprint("/", i)}
 	}
@@ -338,7 +338,7 @@ func TestCheckedTxn(t *testing.T) {
 		assert.Equal(t, format, FormatOf(m), checks)
 		got, err := DecodeSteps(m)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, checks+MostSteps, len(got))
+		assert.Equal(t, checks+MaxSteps, len(got))
 	}
 
 	_, err := EncodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, MaxChecks+1), steps...))

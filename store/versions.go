@@ -89,7 +89,7 @@ func (p *page[T]) clone(edit uint64) *page[T] {
 // it is published, and never after.
 type version struct {
 	seqn int64
-	idx  int64 // the version's slot in the history, or unhistoric if it came from a snapshot
+	idx  int64 // the version's entry in the history, or unhistoric if it came from a snapshot
 	// created is the revision that created the file, or 0 if that is unknown. In a version of a directory
 	// or of its removal, it instead holds the last revision at which a file at this path changed: see
 	// lastAsFile.
@@ -100,7 +100,7 @@ type version struct {
 	sizes uint64
 
 	// jump and depth let a chain of n versions be searched in O(log n) steps. Besides its predecessor,
-	// which its slot holds, a version has a shortcut to an older version, jump slots before its own.
+	// which its entry holds, a version has a shortcut to an older version, jump entries before its own.
 	// Every stride-th version is an anchor. An anchor's shortcut leads to an earlier anchor, as in a
 	// skew-binary random-access list. The shortcut of any other version leads to the latest anchor, and
 	// can be computed from the predecessor alone. Reading older versions, which are not in the
@@ -109,7 +109,7 @@ type version struct {
 	depth uint32 // the version's position in its chain, or renewalDepth
 }
 
-// unhistoric stands in for the history slot number of a version that has no slot, such as one loaded
+// unhistoric stands in for the history entry number of a version that has no entry, such as one loaded
 // from a snapshot.
 const unhistoric = -1
 
@@ -238,19 +238,19 @@ func (h *history) asOf(v *version, at int64) *version {
 		} else if j := h.jumpTarget(v); j.seqn > at && j != v {
 			v = j
 		} else {
-			v = h.slot(v.idx).old
+			v = h.entry(v.idx).old
 		}
 	}
 	return v
 }
 
-// oldestFrom returns the oldest version in v's chain whose slot is i or later. v's own slot must be i or
+// oldestFrom returns the oldest version in v's chain whose entry is i or later. v's own entry must be i or
 // later.
 func (h *history) oldestFrom(v *version, i int64) *version {
 	for {
 		next := h.jumpTarget(v)
 		if next == v || next.idx < i {
-			next = h.slot(v.idx).old
+			next = h.entry(v.idx).old
 		}
 		if next == nil || next.idx < i {
 			return v
@@ -263,7 +263,7 @@ func (h *history) oldestFrom(v *version, i int64) *version {
 // history.
 func (h *history) jumpTarget(v *version) *version {
 	if i := v.idx - int64(v.jump); v.jump != 0 && i >= h.first {
-		return h.slot(i).cur
+		return h.entry(i).cur
 	}
 	return v
 }
@@ -318,11 +318,11 @@ func (p *pathIDs) countUsed() int { return int(p.next) - len(p.free) }
 
 // epoch is a part of the history during which the writer overwrites versions in place, in pages
 // that the views of this epoch see. Such a view may find a version that is newer than itself. It
-// then goes back through the slots since, which the epoch lists. A view keeps the slots of its
-// epoch in memory, so an epoch ends when its first slot is dropped. This way a view that is held
+// then goes back through the entries since, which the epoch lists. A view keeps the entries of its
+// epoch in memory, so an epoch ends when its first entry is dropped. This way a view that is held
 // for long keeps at most one history beyond its own.
 type epoch struct {
-	start int64 // the number of the epoch's first history slot
+	start int64 // the number of the epoch's first history entry
 	// chunks holds the epoch's history chunks, beginning with number start>>chunkBits. Each element is
 	// set before readers can see the versions in it.
 	chunks []*chunk
@@ -331,8 +331,8 @@ type epoch struct {
 // maxEpoch is the maximum number of history chunks in one epoch.
 const maxEpoch = 1 << 15
 
-// renewEpoch begins a new epoch, a run of history slots during which the writer overwrites versions in
-// place. It does nothing while the current epoch has room, and its first slot is still kept. In a new
+// renewEpoch begins a new epoch, a run of history entries during which the writer overwrites versions in
+// place. It does nothing while the current epoch has room, and its first entry is still kept. In a new
 // epoch, the writer has to copy each older page before changing it.
 func (w *writer) renewEpoch() {
 	h := &w.hist
@@ -349,5 +349,5 @@ func (w *writer) renewEpoch() {
 	w.tree.epoch = w.tree.edit
 }
 
-// chunkIndex returns the index in e.chunks of the chunk with slot i.
+// chunkIndex returns the index in e.chunks of the chunk with entry i.
 func (e *epoch) chunkIndex(i int64) int { return int(i>>chunkBits - e.start>>chunkBits) }

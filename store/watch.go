@@ -17,22 +17,22 @@ type Watch struct {
 	glob       Glob
 	fromRev    int64 // the lowest revision of interest
 	untilRev   int64 // the highest revision of interest; MaxRev if the watch has no end
-	sinceSlot  int64 // history slots below this existed when the watch began; notify ignores them
+	sinceEntry int64 // history entries below this existed when the watch began; notify ignores them
 	ready      chan struct{}
 	groupIndex int     // the watch's index in its watchGroup; only watchIndex uses it
 	previous   bool    // whether Next sets Event.Previous
-	taken      []int64 // matching slots that Next is about to return; only Next uses it
-	returnedTo int64   // Next has returned all matches below this slot; only Next uses it
-	// crowdedTo is the slot up to which changesOf has given up, because it would have had to read too
-	// many paths or versions. Below it, Next scans the history slot by slot.
+	taken      []int64 // matching entries that Next is about to return; only Next uses it
+	returnedTo int64   // Next has returned all matches below this entry; only Next uses it
+	// crowdedTo is the entry up to which changesOf has given up, because it would have had to read too
+	// many paths or versions. Below it, Next scans the history entry by entry.
 	crowdedTo int64
 
 	mu         sync.Mutex
-	searchFrom int64   // the slots [searchFrom, searchTo) have not been searched yet
-	searchTo   int64   // the end of the unsearched slots; while there are any, Watch.found is empty
+	searchFrom int64   // the entries [searchFrom, searchTo) have not been searched yet
+	searchTo   int64   // the end of the unsearched entries; while there are any, Watch.found is empty
 	returning  bool    // the last call of Next had something to return
 	passedEnd  bool    // Next has returned a change after untilRev
-	found      []int64 // the matching slots that the writer has reported, at most maxFound
+	found      []int64 // the matching entries that the writer has reported, at most maxFound
 	err        error   // set when the watch ended
 
 	renewals    revSpan // the revisions that may have matching renewals which Next has not returned
@@ -78,8 +78,8 @@ func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 			ErrTooLate, from, floor+1)
 	}
 
-	w := &Watch{store: s, glob: g, fromRev: from, untilRev: until, sinceSlot: st.hist.next, ready: make(chan struct{}, 1)}
-	w.searchFrom, w.searchTo = st.hist.firstSlotFrom(from), st.hist.next
+	w := &Watch{store: s, glob: g, fromRev: from, untilRev: until, sinceEntry: st.hist.next, ready: make(chan struct{}, 1)}
+	w.searchFrom, w.searchTo = st.hist.firstEntryFrom(from), st.hist.next
 	w.renewals = st.renewalsFor(g, from)
 	if w.searchFrom < w.searchTo || !w.renewals.isEmpty() {
 		w.signalReady()
@@ -131,7 +131,7 @@ func (w *Watch) notify(c change) {
 		w.notifyRenewal(c.seqn)
 		return
 	}
-	if c.seqn < w.fromRev || c.idx < w.sinceSlot {
+	if c.seqn < w.fromRev || c.idx < w.sinceEntry {
 		return
 	}
 	w.mu.Lock()
@@ -180,11 +180,11 @@ func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
 		}
 
 		st := w.store.now.Load()
-		h := &st.hist // h has the slots in w.taken, and perhaps newer ones
+		h := &st.hist // h has the entries in w.taken, and perhaps newer ones
 		renewal, err := w.nextRenewal(st, renewals)
-		end := h.next // the slots below end come before the next renewal
+		end := h.next // the entries below end come before the next renewal
 		if renewal != nil {
-			end = h.firstSlotFrom(renewal.cur.seqn)
+			end = h.firstEntryFrom(renewal.cur.seqn)
 		}
 		switch {
 		case err != nil:
@@ -222,8 +222,8 @@ func (w *Watch) isPastEnd(events []Event) bool {
 	return w.untilRev != MaxRev && len(events) > 0 && events[len(events)-1].Seqn > w.untilRev
 }
 
-// takeFound fetches the watch's pending work under its lock. It moves the slots in w.found to w.taken,
-// or returns the slots [scan, until) that still have to be searched. It also returns the revisions with
+// takeFound fetches the watch's pending work under its lock. It moves the entries in w.found to w.taken,
+// or returns the entries [scan, until) that still have to be searched. It also returns the revisions with
 // pending renewals. got says whether Next already has events to return.
 func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err error) {
 	w.mu.Lock()
@@ -235,8 +235,8 @@ func (w *Watch) takeFound(got bool) (scan, until int64, renewals revSpan, err er
 	return w.searchFrom, w.searchTo, w.renewals, w.err
 }
 
-// collectFound appends the events of the slots in w.taken that are below end. w.taken may have only a
-// part of a transaction, because the writer reports the slots one by one. The history has all of it. For
+// collectFound appends the events of the entries in w.taken that are below end. w.taken may have only a
+// part of a transaction, because the writer reports the entries one by one. The history has all of it. For
 // long revisions, see watch_long.go.
 func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Event, error) {
 	n := 0
@@ -248,7 +248,7 @@ func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Ev
 		if i < h.first {
 			return buf, ErrTooLate
 		}
-		switch s := h.slot(i); {
+		switch s := h.entry(i); {
 		case !s.joined:
 			buf, w.returnedTo = append(buf, w.eventOf(s)), i+1
 		case !h.isLongFrom(i):
@@ -256,7 +256,7 @@ func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Ev
 		case n == 0:
 			return w.collectLong(h, buf), nil
 		default:
-			end = i // Next continues at this slot, after it has asked awaitsWriter
+			end = i // Next continues at this entry, after it has asked awaitsWriter
 			n--
 		}
 	}
@@ -264,17 +264,17 @@ func (w *Watch) collectFound(h *history, buf []Event, goal int, end int64) ([]Ev
 	return buf, nil
 }
 
-// appendRevision appends the matching events of one revision from slot i on, at most maxWhole. All
-// but the last event of the revision have More set. It returns the slot at which to continue.
+// appendRevision appends the matching events of one revision from entry i on, at most maxWhole. All
+// but the last event of the revision have More set. It returns the entry at which to continue.
 func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64) {
 	begin := len(buf)
 	for joined := true; joined; i++ {
-		s := h.slot(i)
+		s := h.entry(i)
 		if s.event && w.glob.Match(s.cur.record().path()) {
 			if len(buf)-begin == maxWhole {
 				return buf, i
 			}
-			buf = append(buf, w.eventOf(s)) // eventOf sets More if any slot of the revision follows
+			buf = append(buf, w.eventOf(s)) // eventOf sets More if any entry of the revision follows
 		}
 		joined = s.joined
 	}
@@ -285,8 +285,8 @@ func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64
 	return buf, i
 }
 
-// searchHistory appends the matching events of the slots [scan, until). For a single file it looks
-// only at the changes of that path. If the glob can match few paths, it finds their slots, and
+// searchHistory appends the matching events of the entries [scan, until). For a single file it looks
+// only at the changes of that path. If the glob can match few paths, it finds their entries, and
 // leaves them to collectFound.
 func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int64) ([]Event, error) {
 	h := &st.hist
@@ -295,8 +295,8 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 		return buf, ErrTooLate
 	}
 	if w.glob.hasWildcard() && until-scan > fewChanges && scan >= w.crowdedTo {
-		if slots, ok := st.changesOf(w.glob, max(scan, h.firstSlotFrom(w.fromRev)), until, MaxRev); ok {
-			w.taken = slots
+		if entries, ok := st.changesOf(w.glob, max(scan, h.firstEntryFrom(w.fromRev)), until, MaxRev); ok {
+			w.taken = entries
 			w.endSearch(until)
 			return buf, nil
 		}
@@ -310,7 +310,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 				break
 			}
 		}
-		if s := h.slot(scan); s.cur.seqn < w.fromRev || !s.joined && !s.event {
+		if s := h.entry(scan); s.cur.seqn < w.fromRev || !s.joined && !s.event {
 			scan++
 			continue
 		}
@@ -325,17 +325,17 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 	return buf, nil
 }
 
-// endSearch notes that the slots below scan were searched.
+// endSearch notes that the entries below scan were searched.
 func (w *Watch) endSearch(scan int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.searchFrom = min(scan, w.searchTo)
 }
 
-// changesOf returns the slots in [from, until) that change matching files. It reads the versions of
-// all paths that begin like the glob. If these are many, compared with the slots, or more than most, ok is
-// false.
-func (st *state) changesOf(g Glob, from, until, most int64) (slots []int64, ok bool) {
+// changesOf returns the entries in [from, until) that change matching files. It reads the versions of
+// all paths that begin like the glob. If these are many, compared with the entries, or more than most, ok
+// is false.
+func (st *state) changesOf(g Glob, from, until, most int64) (entries []int64, ok bool) {
 	h, prefix := &st.hist, g.pattern.Prefix()
 	left := min((until-from)/16, most)
 	for depth := strings.Count(prefix, "/"); depth <= len(st.tree.levels); depth++ {
@@ -352,21 +352,21 @@ func (st *state) changesOf(g Glob, from, until, most int64) (slots []int64, ok b
 				continue
 			}
 
-			for v := h.asOf(st.tree.versions.get(id), h.last); v != nil && v.idx >= from; v = h.slot(v.idx).old {
+			for v := h.asOf(st.tree.versions.get(id), h.last); v != nil && v.idx >= from; v = h.entry(v.idx).old {
 				if left--; left < 0 {
 					return nil, false
 				}
-				if v.idx < until && h.slot(v.idx).event {
-					slots = append(slots, v.idx)
+				if v.idx < until && h.entry(v.idx).event {
+					entries = append(entries, v.idx)
 				}
 			}
 		}
 	}
-	slices.Sort(slots)
-	return slots, true
+	slices.Sort(entries)
+	return entries, true
 }
 
-// nextChangeOf returns the first slot from slot i on that changes a path, or the end of the history if
+// nextChangeOf returns the first entry from entry i on that changes a path, or the end of the history if
 // there is none.
 func (st *state) nextChangeOf(path string, i int64) int64 {
 	v := st.hist.asOf(st.tree.newestVersion(path), st.hist.last)
@@ -397,7 +397,7 @@ type Event struct {
 	Previous *File
 }
 
-func (w *Watch) eventOf(s *slot) Event {
+func (w *Watch) eventOf(s *historyEntry) Event {
 	e := s.toEvent()
 	if w.previous && s.old.isFile() {
 		e.Previous = new(File)
@@ -406,7 +406,7 @@ func (w *Watch) eventOf(s *slot) Event {
 	return e
 }
 
-func (s *slot) toEvent() Event {
+func (s *historyEntry) toEvent() Event {
 	path, value, _ := s.cur.record().split()
 	e := Event{Seqn: s.cur.seqn, Path: path, More: s.joined, Fields: s.cur.record().fields()}
 	if e.Del = s.dead; !e.Del {
@@ -419,8 +419,8 @@ func (s *slot) toEvent() Event {
 // Events appends to buf the kept changes with seqns in [from, to], in order.
 func (s *Store) Events(from, to int64, buf []Event) []Event {
 	h := &s.now.Load().hist
-	for i := h.firstSlotFrom(from); i < h.next; i++ {
-		switch e := h.slot(i); {
+	for i := h.firstEntryFrom(from); i < h.next; i++ {
+		switch e := h.entry(i); {
 		case e.cur.seqn > to:
 			return buf
 		case e.event:
@@ -444,19 +444,19 @@ type watchers struct {
 // notify notifies the watches of the changes and renewals that the newly published history h has gained
 // over the previous one, in the order of their revisions.
 func (ws *watchers) notify(h, before *history) {
-	i, renewed := before.next, h.renewals.slots[before.renewals.next()-h.renewals.first:]
+	i, renewed := before.next, h.renewals.entries[before.renewals.next()-h.renewals.first:]
 	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {
 		return
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for i < h.next || len(renewed) > 0 {
-		if len(renewed) > 0 && (i == h.next || renewed[0].cur.seqn < h.slot(i).cur.seqn) {
+		if len(renewed) > 0 && (i == h.next || renewed[0].cur.seqn < h.entry(i).cur.seqn) {
 			ws.index.notify(change{renewed[0].cur.record().path(), renewed[0].cur.seqn, unhistoric})
 			renewed = renewed[1:]
 			continue
 		}
-		s := h.slot(i)
+		s := h.entry(i)
 		if s.joined && h.isLongFrom(i) {
 			i = ws.notifyLong(h, i)
 			continue
@@ -468,14 +468,14 @@ func (ws *watchers) notify(h, before *history) {
 	}
 }
 
-// endBefore ends the watches that began before slot first with ErrTooLate. Replace calls it when the
+// endBefore ends the watches that began before entry first with ErrTooLate. Replace calls it when the
 // store switches to a successor's tree. Watches that wait for revisions above applied stay open.
 func (ws *watchers) endBefore(applied, first int64) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, g := range ws.index.groups {
 		for _, w := range g.watches {
-			if w.fromRev <= applied && w.sinceSlot < first {
+			if w.fromRev <= applied && w.sinceEntry < first {
 				w.setError(ErrTooLate)
 			}
 		}

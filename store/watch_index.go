@@ -39,7 +39,7 @@ type watchGroup struct {
 type change struct {
 	path string
 	seqn int64
-	idx  int64 // the change's history slot, or the constant unhistoric for a session's renewal
+	idx  int64 // the change's history entry, or the constant unhistoric for a session's renewal
 }
 
 // notify notifies the watches of a group. long is nil unless the change is part of a long revision.

@@ -81,7 +81,7 @@ func (m *indexModel) close(n int) {
 	}
 }
 
-// offer notifies the index of a random path in slot idx, and checks that no watch is notified
+// offer notifies the index of a random path in entry idx, and checks that no watch is notified
 // twice.
 func (m *indexModel) offer(idx int64) {
 	path := m.text([]string{"a", "b", "/"}, func(s string) bool { return s != "/" && CheckPath(s) == nil })

@@ -11,18 +11,18 @@ import "slices"
 // shortRevision is the most changes that a watch reads after a match, in search of further matches.
 const shortRevision = 64
 
-// isLongFrom reports whether the revision of slot i has more than shortRevision further slots.
+// isLongFrom reports whether the revision of entry i has more than shortRevision further entries.
 func (h *history) isLongFrom(i int64) bool {
 	far := i + shortRevision + 1
-	return far < h.next && h.slot(far).cur.seqn == h.slot(i).cur.seqn
+	return far < h.next && h.entry(far).cur.seqn == h.entry(i).cur.seqn
 }
 
-// endOfRevision returns the slot after the revision of slot i.
-func (h *history) endOfRevision(i int64) int64 { return h.firstSlotFrom(h.slot(i).cur.seqn + 1) }
+// endOfRevision returns the entry after the revision of entry i.
+func (h *history) endOfRevision(i int64) int64 { return h.firstEntryFrom(h.entry(i).cur.seqn + 1) }
 
 // longRevision is the state of the writer while it reports a long revision.
 type longRevision struct {
-	end     int64         // the slot after the revision
+	end     int64         // the entry after the revision
 	matched []*watchGroup // the groups with matches so far
 }
 
@@ -40,9 +40,9 @@ func (l *longRevision) noteMatch(g *watchGroup, c change) bool {
 	return g.matches <= maxFound
 }
 
-// notifySpan makes the watch search the slots from the change c up to end.
+// notifySpan makes the watch search the entries from the change c up to end.
 func (w *Watch) notifySpan(c change, end int64) {
-	if c.seqn < w.fromRev || c.idx < w.sinceSlot {
+	if c.seqn < w.fromRev || c.idx < w.sinceEntry {
 		return
 	}
 	w.mu.Lock()
@@ -52,8 +52,8 @@ func (w *Watch) notifySpan(c change, end int64) {
 	}
 }
 
-// searchAgainFrom extends the unsearched slots to cover [from, end), and the slots in w.found. The caller
-// holds w.mu.
+// searchAgainFrom extends the unsearched entries to cover [from, end), and the entries in w.found. The
+// caller holds w.mu.
 func (w *Watch) searchAgainFrom(from, end int64) {
 	if w.searchFrom < w.searchTo {
 		from, end = min(from, w.searchFrom), max(end, w.searchTo)
@@ -67,14 +67,14 @@ func (w *Watch) searchAgainFrom(from, end int64) {
 // notifiesPerLock is how many changes the writer reports before it lets others open and close watches.
 const notifiesPerLock = 1024
 
-// notifyLong notifies the watches of the long revision that begins at slot i, and returns the slot after
+// notifyLong notifies the watches of the long revision that begins at entry i, and returns the entry after
 // it. The caller holds ws.mu, which notifyLong releases from time to time.
 func (ws *watchers) notifyLong(h *history, i int64) int64 {
 	long := &longRevision{end: h.endOfRevision(i)}
 	ws.index.search.long = long
-	ws.reporting.Store(h.slot(i).cur.seqn)
+	ws.reporting.Store(h.entry(i).cur.seqn)
 	for ; i < long.end; i++ {
-		if s := h.slot(i); s.event {
+		if s := h.entry(i); s.event {
 			ws.index.notify(change{s.cur.record().path(), s.cur.seqn, i})
 		}
 		if i%notifiesPerLock == 0 {
@@ -98,12 +98,12 @@ func (ws *watchers) notifyLong(h *history, i int64) int64 {
 // writer signals Ready when it has finished.
 func (w *Watch) awaitsWriter(h *history) bool {
 	i, rev := w.taken[0], w.store.watchers.reporting.Load()
-	return rev != 0 && i >= max(w.sinceSlot, h.first) && h.slot(i).cur.seqn == rev
+	return rev != 0 && i >= max(w.sinceEntry, h.first) && h.entry(i).cur.seqn == rev
 }
 
 // collectLong appends the events of the long revision in which w.taken begins, at most maxWhole. The
-// writer must have finished that revision. If some of its slots are still unsearched, collectLong appends
-// nothing, and returns w.taken to the search.
+// writer must have finished that revision. If some of its entries are still unsearched, collectLong
+// appends nothing, and returns w.taken to the search.
 func (w *Watch) collectLong(h *history, buf []Event) []Event {
 	end := h.endOfRevision(w.taken[0])
 	w.mu.Lock()
@@ -118,7 +118,7 @@ func (w *Watch) collectLong(h *history, buf []Event) []Event {
 	matches, _ := slices.BinarySearch(w.taken, end)
 	n := min(matches, maxWhole)
 	for k, i := range w.taken[:n] {
-		buf = append(buf, w.eventOf(h.slot(i)))
+		buf = append(buf, w.eventOf(h.entry(i)))
 		buf[len(buf)-1].More = k < matches-1
 		w.returnedTo = i + 1
 	}
@@ -126,13 +126,13 @@ func (w *Watch) collectLong(h *history, buf []Event) []Event {
 	return buf
 }
 
-// appendChangesOfFile is appendRevision for a glob without wildcards. Slot i must be a change of that
+// appendChangesOfFile is appendRevision for a glob without wildcards. Entry i must be a change of that
 // path. It reads only the changes of the path.
 func (w *Watch) appendChangesOfFile(st *state, buf []Event, i int64) ([]Event, int64) {
 	h, begin := &st.hist, len(buf)
 	end := h.endOfRevision(i)
 	for ; i < end; i = st.nextChangeOf(w.glob.String(), i+1) {
-		if s := h.slot(i); s.event {
+		if s := h.entry(i); s.event {
 			buf = append(buf, w.eventOf(s))
 		}
 	}

@@ -26,12 +26,12 @@ func deleteDir(t *testing.T, s *Store, dir string) int64 {
 }
 
 // plantDecoys gives all changes of a revision that g does not match the path decoy. A reader that is
-// after that path then counts the slots which it reads.
+// after that path then counts the entries which it reads.
 func plantDecoys(s *Store, rev int64, g Glob, decoy string) {
 	h := &s.now.Load().hist
-	for i := h.firstSlotFrom(rev); i < h.firstSlotFrom(rev+1); i++ {
-		if slot := h.slot(i); !g.Match(slot.cur.record().path()) {
-			slot.cur = newVersion(rev, makeRecord(kindDel, decoy, nil, nil))
+	for i := h.firstEntryFrom(rev); i < h.firstEntryFrom(rev+1); i++ {
+		if entry := h.entry(i); !g.Match(entry.cur.record().path()) {
+			entry.cur = newVersion(rev, makeRecord(kindDel, decoy, nil, nil))
 		}
 	}
 }

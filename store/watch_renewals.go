@@ -31,7 +31,7 @@ func (s revSpan) isEmpty() bool { return s.from >= s.to }
 // renewalsFor returns the past revisions that a new watch of g, starting at the given revision, has to
 // search for renewals of sessions. The span is empty if g cannot match a session's file.
 func (st *state) renewalsFor(g Glob, from int64) revSpan {
-	if some, _ := g.Below(SessDir); some && from <= st.rev && len(st.hist.renewals.slots) > 0 {
+	if some, _ := g.Below(SessDir); some && from <= st.rev && len(st.hist.renewals.entries) > 0 {
 		return revSpan{from, st.rev + 1}
 	}
 	return revSpan{}
@@ -53,7 +53,7 @@ func (w *Watch) notifyRenewal(seqn int64) {
 
 // nextRenewal returns the first session renewal within span that matches the watch, or nil. It marks the
 // renewals before that one as handled. span must come from takeFound.
-func (w *Watch) nextRenewal(st *state, span revSpan) (*slot, error) {
+func (w *Watch) nextRenewal(st *state, span revSpan) (*historyEntry, error) {
 	if span.isEmpty() {
 		return nil, nil
 	}
@@ -81,12 +81,12 @@ func (w *Watch) skipRenewalsBelow(seqn int64) {
 const fewRenewals = 64
 
 // firstRenewalFrom returns the first listed renewal in a span that matches g, or nil.
-func (st *state) firstRenewalFrom(g Glob, span revSpan) *slot {
+func (st *state) firstRenewalFrom(g Glob, span revSpan) *historyEntry {
 	list := &st.hist.renewals
-	slots := list.slots[list.indexFrom(span.from):]
-	for i := 0; i < len(slots) && slots[i].cur.seqn < span.to; i++ {
-		if g.Match(slots[i].cur.record().path()) {
-			return &slots[i]
+	entries := list.entries[list.indexFrom(span.from):]
+	for i := 0; i < len(entries) && entries[i].cur.seqn < span.to; i++ {
+		if g.Match(entries[i].cur.record().path()) {
+			return &entries[i]
 		}
 		if i == fewRenewals && !g.hasWildcard() {
 			return st.firstRenewalOf(g.String(), span)
@@ -97,12 +97,12 @@ func (st *state) firstRenewalFrom(g Glob, span revSpan) *slot {
 
 // firstRenewalOf returns the first listed renewal of the session file at path within span, or nil. It
 // follows the file's chain of versions, and does not scan the list.
-func (st *state) firstRenewalOf(path string, span revSpan) (first *slot) {
+func (st *state) firstRenewalOf(path string, span revSpan) (first *historyEntry) {
 	h := &st.hist
 	for v := h.asOf(st.tree.newestVersion(path), st.applied); v != nil && v.seqn >= span.from; {
 		switch r := v.asRenewal(); {
 		case r != nil:
-			s := h.renewals.slotOf(r)
+			s := h.renewals.entryOf(r)
 			if s == nil {
 				return first
 			}
@@ -113,7 +113,7 @@ func (st *state) firstRenewalOf(path string, span revSpan) (first *slot) {
 		case v.idx < h.first:
 			return first
 		default:
-			v = h.slot(v.idx).old
+			v = h.entry(v.idx).old
 		}
 	}
 	return first

@@ -100,7 +100,7 @@ func (f *follower) finish(p *modelTest) {
 		assert.Equal(p.t, ErrTooLate, f.err)
 		if len(f.w.taken) > 0 {
 			assert.T(p.t, want[len(f.got)].Seqn <= p.s.FirstKept(), f.glob)
-		} else { // the slots that it still had to search may have had a match
+		} else { // the entries that it still had to search may have had a match
 			assert.T(p.t, f.w.searchFrom < p.s.now.Load().hist.first, f.glob)
 		}
 		want = want[:min(len(f.got), len(want))]

@@ -19,7 +19,7 @@ type writer struct {
 	counted [2]dirCount // the directories that were counted last, such as those of a file and of its link
 }
 
-// dirCount remembers how many entries a directory had. Each removal of an entry takes a history slot. So
+// dirCount remembers how many entries a directory had. Each removal from it takes a history entry. So
 // the directory has more than one entry while hist.next < crowdedUntil.
 type dirCount struct {
 	dir          string
@@ -56,8 +56,8 @@ func (w *writer) applyMutation(seqn int64, d decoded) error {
 }
 
 // applyOp sets or deletes a file. It creates the parent directories that are missing, and removes
-// those that become empty. The slots of the directories come first, so the last slot of a revision
-// always belongs to a file.
+// those that become empty. The history entries of the directories come first, so the last entry of a
+// revision always belongs to a file.
 func (w *writer) applyOp(seqn int64, o op) error {
 	rev, dirs, err := w.checkOp(&o)
 	if err != nil {
@@ -166,7 +166,7 @@ func (w *writer) putVersion(path string, v *version) {
 	w.tree.setVersion(path, id, old, v)
 }
 
-// trimHistory drops the oldest changes until the limits are met. It drops no slot from keep on.
+// trimHistory drops the oldest changes until the limits are met. It drops no entry from keep on.
 func (w *writer) trimHistory(keep int64) {
 	h := &w.hist
 	for h.first < keep && (h.events > w.cfg.History || h.bytes > w.cfg.HistoryBytes) && !w.headroom.keepsOldest(h, w.cfg) {
@@ -180,16 +180,16 @@ func (w *writer) trimHistory(keep int64) {
 }
 
 // minTidied spreads the removal of tombstones over several calls of Apply. Each call processes one
-// dropped history slot for each slot that it adds, and at least minTidied more. The deletion of a range
+// dropped history entry for each entry that it adds, and at least minTidied more. The deletion of a range
 // can have a million changes, which leave the history together. Reads would wait if one Apply removed
 // all their tombstones.
 const minTidied = 256
 
-// removeTombstones removes the tombstones of the next n dropped slots from the tree.
+// removeTombstones removes the tombstones of the next n dropped entries from the tree.
 func (w *writer) removeTombstones(n int64) {
 	h := &w.hist
 	for end := min(h.first, h.tidied+n); h.tidied < end; h.tidied++ {
-		if s := h.slot(h.tidied); s.dead {
+		if s := h.entry(h.tidied); s.dead {
 			w.tree.removeTombstone(s.cur, w.ids)
 		}
 	}

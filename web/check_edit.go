@@ -16,7 +16,7 @@ func (rq *request) serveCheckEdit() error {
 	if !rq.may(rights.Write, path) {
 		return rights.ErrDenied
 	}
-	edited, err := rq.readBody(store.LargestValue)
+	edited, err := rq.readBody(store.MaxValue)
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (rq *request) contend(path string, q *query) error {
 	if q.err != nil {
 		return q.err
 	}
-	value, err := rq.readBody(store.LargestValue)
+	value, err := rq.readBody(store.MaxValue)
 	if err != nil {
 		return err
 	}

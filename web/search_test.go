@@ -49,7 +49,7 @@ func TestSearchValues(t *testing.T) {
 func TestLongSearchStallsNoWrite(t *testing.T) {
 	testenv.SkipIfRace(t)
 	synctest.Test(t, func(t *testing.T) {
-		w, large := newWriter(t, store.Config{}), strings.Repeat("x", store.MaxValue)
+		w, large := newWriter(t, store.Config{}), strings.Repeat("x", store.MaxValueOfFormat0)
 		for i := range maxSearchWork/len(large) + 1 {
 			w.set(fmt.Sprint("/large/", i), large)
 		}

@@ -20,7 +20,7 @@ func TestTransferPlan(t *testing.T) {
 	for _, path := range []string{"/d/a", "/d/e/a", "/d/owned", "/ro/a", "/ro/secret", "/ctl/sess/s", "/ctl/link/d/owned"} {
 		w.set(path, "s")
 	}
-	for i := range store.MostSteps {
+	for i := range store.MaxSteps {
 		w.set(fmt.Sprint("/d/many/", i), "")
 	}
 	n := newGuardedNode(t, w.Store)

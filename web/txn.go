@@ -127,7 +127,7 @@ func parseTxn(body []byte) ([]store.Step, error) {
 	}
 
 	// One step over the limit is enough for a refusal, so further steps need not be parsed.
-	objects = objects[:min(len(objects), store.MostSteps+1)]
+	objects = objects[:min(len(objects), store.MaxSteps+1)]
 	steps := make([]store.Step, len(objects))
 	for i, object := range objects {
 		var st step

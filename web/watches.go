@@ -17,7 +17,7 @@ const maxSharedWatches = 1024
 // serveWatches serves many watches in one stream. The request has all their positions, so any node
 // can continue the stream, also behind a proxy.
 func (rq *request) serveWatches() error {
-	body, err := rq.readBody(store.LargestValue)
+	body, err := rq.readBody(store.MaxValue)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (rq *request) writeFile() error {
 	condition, err := writeCondition(rq.r.Header, path)
 	var value []byte
 	if err == nil && isPut {
-		value, err = rq.readBody(store.LargestValue)
+		value, err = rq.readBody(store.MaxValue)
 	}
 	if err != nil {
 		return err

@@ -167,7 +167,7 @@ func TestConditionsAreNotPassedOver(t *testing.T) {
 func TestValueLimit(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set("/ctl/format", "1")
-	large := strings.Repeat("x", store.LargestValue)
+	large := strings.Repeat("x", store.MaxValue)
 	assert.Equal(t, http.StatusOK, call(t, "PUT", url+"/v1/files/x", large).status)
 	assert.Equal(t, large, call(t, "GET", url+"/v1/files/x", "").body)
 	const tooLarge = `{"error":"OTHER","detail":"value too large","reason":"VALUE_TOO_LARGE"}`
@@ -219,7 +219,7 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set("/ctl/format", "1")
-		bulk := &proto.ReadBufferBudget{Most: 2 * bodyCopies * store.LargestValue}
+		bulk := &proto.ReadBufferBudget{Most: 2 * bodyCopies * store.MaxValue}
 		s, err := New(Config{Store: w.Store, Node: lone{w}, Bulk: bulk})
 		assert.Equal(t, nil, err)
 		put := func(size int) (int, int) {
@@ -234,12 +234,12 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 
 		release, err := bulk.Reserve(t.Context(), bulk.Most)
 		assert.Equal(t, nil, err)
-		status, begun := put(store.LargestValue)
+		status, begun := put(store.MaxValue)
 		assert.Equal(t, []int{http.StatusServiceUnavailable, 0}, []int{status, begun})
 		status, _ = put(smallBody)
 		assert.Equal(t, http.StatusOK, status)
 		release()
-		status, _ = put(store.LargestValue)
+		status, _ = put(store.MaxValue)
 		assert.Equal(t, http.StatusOK, status)
 	})
 }

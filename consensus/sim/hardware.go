@@ -89,7 +89,7 @@ func (c *Cluster) Advance(d time.Duration) error {
 // with 0 if the outcome is unknown.
 func (c *Cluster) Write(node, bytes int, done func(seqn int64)) {
 	mut := mutation{op: opSet, rev: clobber}
-	mut.pad = min(max(0, bytes-len(c.encodeMutation(mut))), store.LargestValue-idBytes)
+	mut.pad = min(max(0, bytes-len(c.encodeMutation(mut))), store.MaxValue-idBytes)
 	c.propose(c.nodes[node], mut, func(o *op) {
 		if o.status != consensus.OK {
 			o.seqn = 0

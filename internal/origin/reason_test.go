@@ -44,7 +44,7 @@ func step(kind store.StepKind, path string) store.Step {
 // A reason changes nothing about the effect of a write, and exactly one change has it.
 func TestAddReason(t *testing.T) {
 	full := store.Step{Kind: store.Set, Path: "/full", Fields: AppendNote(nil, make([]byte, 900))}
-	most := append(slices.Repeat([]store.Step{step(store.Check, "/a")}, store.MostSteps-1), step(store.DelRange, "/d"))
+	most := append(slices.Repeat([]store.Step{step(store.Check, "/a")}, store.MaxSteps-1), step(store.DelRange, "/d"))
 	reason := strings.Repeat("r", MaxReason)
 	for i, c := range []struct {
 		steps   []store.Step

@@ -10,8 +10,8 @@ import (
 	"github.com/ha/doozer/internal/sys/fields"
 )
 
-// Stamp is a revision with its time, which comes from the revision's first change that has a time.
-type Stamp struct {
+// RevTime is a revision with its time, which comes from the revision's first change that has a time.
+type RevTime struct {
 	Rev   int64
 	Time  int64 // in nanoseconds since 1970; 0: the revision has none
 	Pulse bool  // the revision is the pulse of a node
@@ -42,7 +42,7 @@ const Witnesses = 6
 // can be configured to write very few pulses.
 const MaxToWitnesses = 1 << 20
 
-// RevAt returns the revision that the tree had at a time, or 0 if the stamps do not go back so far.
+// RevAt returns the revision that the tree had at a time, or 0 if the revisions do not go back so far.
 // The history, journals and backups all use it, so they give the same answer.
 //
 // That is the highest revision with a plausible time that is not after at. So a revision without
@@ -51,22 +51,22 @@ const MaxToWitnesses = 1 << 20
 // A node of an older release gives changes the time of its own clock, which can be wrong. If it is
 // ahead, the change counts from the next pulse of another node, by the rule above. If it is behind,
 // the change would pull all earlier ones into the past. So a time is not plausible if it is before
-// that of most of the preceding pulses. The oldest stamps have too few preceding pulses. They count
+// that of most of the preceding pulses. The oldest revisions have too few preceding pulses. They count
 // as plausible, unless a later one was not.
-func RevAt(newestFirst iter.Seq[Stamp], at time.Time) int64 {
+func RevAt(newestFirst iter.Seq[RevTime], at time.Time) int64 {
 	var s search
-	for stamp := range newestFirst {
-		if stamp.Time == 0 {
+	for revTime := range newestFirst {
+		if revTime.Time == 0 {
 			continue
 		}
-		if stamp.Pulse {
-			s.addWitness(stamp.Time)
+		if revTime.Pulse {
+			s.addWitness(revTime.Time)
 		}
 		if found, ok := s.decideCandidates(); ok {
 			return found
 		}
-		if !time.Unix(0, stamp.Time).After(at) {
-			s.addCandidate(stamp)
+		if !time.Unix(0, revTime.Time).After(at) {
+			s.addCandidate(revTime)
 		}
 	}
 
@@ -86,16 +86,16 @@ type search struct {
 // candidate is a possible result of RevAt: a revision whose time is not after the requested time. pulses
 // collects the times of the pulses before that revision, which show whether its time is plausible.
 type candidate struct {
-	Stamp
+	RevTime
 	pulses []int64
 	readAt int // the value of search.read when this candidate was added
 }
 
 // addCandidate adds a candidate, unless one with a higher revision has the same preceding pulses and a
 // time that is at least as plausible. That keeps the list of undecided candidates short.
-func (s *search) addCandidate(stamp Stamp) {
-	if n := len(s.open); n == 0 || len(s.open[n-1].pulses) > 0 || s.open[n-1].Time < stamp.Time {
-		s.open = append(s.open, candidate{Stamp: stamp, readAt: s.read})
+func (s *search) addCandidate(revTime RevTime) {
+	if n := len(s.open); n == 0 || len(s.open[n-1].pulses) > 0 || s.open[n-1].Time < revTime.Time {
+		s.open = append(s.open, candidate{RevTime: revTime, readAt: s.read})
 	}
 }
 
@@ -105,8 +105,8 @@ func (s *search) addWitness(pulse int64) {
 	}
 }
 
-// decideCandidates counts one more stamp as read, and examines the candidates for which enough preceding
-// pulses are known. It returns the first candidate whose time is plausible.
+// decideCandidates counts one more revision as read, and examines the candidates for which enough
+// preceding pulses are known. It returns the first candidate whose time is plausible.
 func (s *search) decideCandidates() (rev int64, ok bool) {
 	s.read++
 	for ; len(s.open) > 0; s.open, s.refuted = s.open[1:], true {

@@ -11,14 +11,14 @@ import (
 
 var noon = time.Date(2026, 10, 1, 12, 0, 0, 0, time.UTC)
 
-// stampsOf returns ten minutes of a cluster whose nodes stamp with their own clocks, which are
-// ahead by some times. The nodes write pulses in turn, and each writes after each pulse. Node 0 has
-// a right clock, and writes least. right has the revisions of its changes.
-func stampsOf(ahead ...time.Duration) (stamps, right []Stamp) {
+// revTimesOf returns ten minutes of a cluster whose nodes time their changes by their own clocks, which
+// are ahead by some times. The nodes write pulses in turn, and each writes after each pulse. Node 0 has a
+// right clock, and writes least. right has the revisions of its changes.
+func revTimesOf(ahead ...time.Duration) (revTimes, right []RevTime) {
 	add := func(node int, at time.Time, pulse bool) {
-		stamps = append(stamps, Stamp{int64(len(stamps) + 1), at.Add(ahead[node]).UnixNano(), pulse})
+		revTimes = append(revTimes, RevTime{int64(len(revTimes) + 1), at.Add(ahead[node]).UnixNano(), pulse})
 		if node == 0 {
-			right = append(right, stamps[len(stamps)-1])
+			right = append(right, revTimes[len(revTimes)-1])
 		}
 	}
 	for i := range 600 * len(ahead) {
@@ -30,12 +30,12 @@ func stampsOf(ahead ...time.Duration) (stamps, right []Stamp) {
 			}
 		}
 	}
-	return stamps, right
+	return revTimes, right
 }
 
-func revAt(stamps []Stamp, at time.Time) int64 {
-	return RevAt(func(yield func(Stamp) bool) {
-		for _, s := range slices.Backward(stamps) {
+func revAt(revTimes []RevTime, at time.Time) int64 {
+	return RevAt(func(yield func(RevTime) bool) {
+		for _, s := range slices.Backward(revTimes) {
 			if !yield(s) {
 				return
 			}
@@ -49,35 +49,35 @@ func TestRevAtIgnoresWrongClock(t *testing.T) {
 		{0, 0, time.Minute}, {0, 0, -time.Minute}, {0, 0, 3 * time.Second}, {0, 0, -3 * time.Second},
 		{0, time.Minute}, {0, 0, 0, 0, -time.Minute},
 	} {
-		stamps, right := stampsOf(ahead...)
+		revTimes, right := revTimesOf(ahead...)
 		for i := 20; i < len(right); i += 97 {
-			got := revAt(stamps, time.Unix(0, right[i].Time))
+			got := revAt(revTimes, time.Unix(0, right[i].Time))
 			assert.Equalf(t, right[i].Rev, got, "with clocks that are ahead by %v", ahead)
 		}
-		assert.Equalf(t, int64(0), revAt(stamps, noon.Add(-time.Second)), "before the first change, with %v", ahead)
+		assert.Equalf(t, int64(0), revAt(revTimes, noon.Add(-time.Second)), "before the first change, with %v", ahead)
 	}
 }
 
 // After all clocks were set back, a time stands for its latest occurrence.
 func TestRevAtAfterAllClocksWereSetBack(t *testing.T) {
-	stamps, _ := stampsOf(0)
-	half := len(stamps) / 2
-	for i := range stamps[:half] {
-		stamps[i].Time += int64(time.Minute)
+	revTimes, _ := revTimesOf(0)
+	half := len(revTimes) / 2
+	for i := range revTimes[:half] {
+		revTimes[i].Time += int64(time.Minute)
 	}
-	want := stamps[half+20]
-	assert.Equal(t, want.Rev, revAt(stamps, time.Unix(0, want.Time)))
+	want := revTimes[half+20]
+	assert.Equal(t, want.Rev, revAt(revTimes, time.Unix(0, want.Time)))
 }
 
 // modelRevAt is the rule in the comment of RevAt, without regard to time and memory.
-func modelRevAt(stamps []Stamp, at int64) int64 {
+func modelRevAt(revTimes []RevTime, at int64) int64 {
 	refuted := false
-	for i, s := range slices.Backward(stamps) {
+	for i, s := range slices.Backward(revTimes) {
 		if s.Time == 0 || s.Time > at {
 			continue
 		}
 		pulses, later := 0, 0
-		for _, p := range slices.Backward(stamps[:i]) {
+		for _, p := range slices.Backward(revTimes[:i]) {
 			if p.Pulse && p.Time != 0 && pulses < Witnesses {
 				if pulses++; p.Time > s.Time {
 					later++
@@ -98,20 +98,20 @@ func modelRevAt(stamps []Stamp, at int64) int64 {
 func TestRevAtEqualsModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 5000 {
-		stamps := make([]Stamp, r.IntN(60))
-		for i := range stamps {
-			stamps[i] = Stamp{int64(i + 1), max(0, int64(i-15+r.IntN(30))), r.IntN(3) == 0}
+		revTimes := make([]RevTime, r.IntN(60))
+		for i := range revTimes {
+			revTimes[i] = RevTime{int64(i + 1), max(0, int64(i-15+r.IntN(30))), r.IntN(3) == 0}
 		}
 		at := r.Int64N(70)
-		assert.Equal(t, modelRevAt(stamps, at), revAt(stamps, time.Unix(0, at)), stamps, at)
+		assert.Equal(t, modelRevAt(revTimes, at), revAt(revTimes, time.Unix(0, at)), revTimes, at)
 	}
 }
 
 // Without pulses the search ends, too, and needs little memory.
 func TestRevAtWithoutPulses(t *testing.T) {
 	var read int
-	got := RevAt(func(yield func(Stamp) bool) {
-		for rev := int64(1 << 40); yield(Stamp{Rev: rev, Time: rev}); rev-- {
+	got := RevAt(func(yield func(RevTime) bool) {
+		for rev := int64(1 << 40); yield(RevTime{Rev: rev, Time: rev}); rev-- {
 			read++
 		}
 	}, time.Unix(0, 1<<40-5))

@@ -9,19 +9,20 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// stampsBackward yields each revision up to rev in the history of a view with its time, the newest first.
-func stampsBackward(v store.View, rev int64) iter.Seq[origin.Stamp] {
-	return func(yield func(origin.Stamp) bool) {
+// revTimesBackward yields each revision up to rev in the history of a view with its time, the newest
+// first.
+func revTimesBackward(v store.View, rev int64) iter.Seq[origin.RevTime] {
+	return func(yield func(origin.RevTime) bool) {
 		// Two changes tell a pulse from other revisions, and the first one nearly always has the time.
 		for events := range v.Revisions(rev, 2) {
-			stamp := stampOf(events)
-			if stamp.Time == 0 && len(events) == 2 {
-				for more := range v.Revisions(stamp.Rev, timedAmong) {
-					stamp = stampOf(more)
+			revTime := revTimeOf(events)
+			if revTime.Time == 0 && len(events) == 2 {
+				for more := range v.Revisions(revTime.Rev, timedAmong) {
+					revTime = revTimeOf(more)
 					break
 				}
 			}
-			if !yield(stamp) {
+			if !yield(revTime) {
 				return
 			}
 		}
@@ -32,14 +33,14 @@ func stampsBackward(v store.View, rev int64) iter.Seq[origin.Stamp] {
 // for come first, and all have the same time.
 const timedAmong = 32
 
-// stampOf returns the timestamp of a revision, from its first changes.
-func stampOf(events []store.Event) origin.Stamp {
+// revTimeOf returns the timestamp of a revision, from its first changes.
+func revTimeOf(events []store.Event) origin.RevTime {
 	first := &events[0]
-	stamp := origin.Stamp{Rev: first.Seqn, Pulse: len(events) == 1 && origin.IsPulse(first.Path, first.Del)}
-	for i := 0; i < len(events) && stamp.Time == 0; i++ {
-		stamp.Time = origin.TimeOf(events[i].Fields)
+	revTime := origin.RevTime{Rev: first.Seqn, Pulse: len(events) == 1 && origin.IsPulse(first.Path, first.Del)}
+	for i := 0; i < len(events) && revTime.Time == 0; i++ {
+		revTime.Time = origin.TimeOf(events[i].Fields)
 	}
-	return stamp
+	return revTime
 }
 
 // HistoryBegins returns the earliest time in the history of a view, or the zero time.

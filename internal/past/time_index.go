@@ -26,9 +26,9 @@ const runSpacing = 61
 
 // runSummary describes the timestamps of one run.
 type runSummary struct {
-	earliest int64          // the lowest time, in nanoseconds since 1970; math.MaxInt64 if no revision has a time
-	pulses   []origin.Stamp // the newest origin.Witnesses pulses of the run, the newest first
-	previous int64          // the newest revision of the run before this one
+	earliest int64            // the lowest time, in nanoseconds since 1970; math.MaxInt64 if no revision has a time
+	pulses   []origin.RevTime // the newest origin.Witnesses pulses of the run, the newest first
+	previous int64            // the newest revision of the run before this one
 }
 
 // findRev returns the revision that the tree had at a time, or 0 if the history of a view does not go back
@@ -39,7 +39,7 @@ type runSummary struct {
 func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
 	var candidate int64
 	isLater := func(nanos int64) bool { return time.Unix(0, nanos).After(at) }
-	found := origin.RevAt(func(yield func(origin.Stamp) bool) {
+	found := origin.RevAt(func(yield func(origin.RevTime) bool) {
 		for rev := v.Applied(); rev > 0; {
 			run, isKnown := x.findRun(rev)
 			switch {
@@ -53,11 +53,11 @@ func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
 				}
 				rev = run.previous
 			default:
-				rev = x.readRun(v, rev, func(stamp origin.Stamp) bool {
-					if candidate == 0 && stamp.Time != 0 && !isLater(stamp.Time) {
-						candidate = stamp.Rev
+				rev = x.readRun(v, rev, func(revTime origin.RevTime) bool {
+					if candidate == 0 && revTime.Time != 0 && !isLater(revTime.Time) {
+						candidate = revTime.Rev
 					}
-					return yield(stamp)
+					return yield(revTime)
 				})
 			}
 		}
@@ -65,7 +65,7 @@ func (x *timeIndex) findRev(v store.View, at time.Time) int64 {
 	if found == candidate {
 		return found
 	}
-	return origin.RevAt(stampsBackward(v, candidate), at)
+	return origin.RevAt(revTimesBackward(v, candidate), at)
 }
 
 // findRun returns the summary of the run whose newest revision is given, if a search has read that run.
@@ -78,22 +78,22 @@ func (x *timeIndex) findRun(newest int64) (run runSummary, ok bool) {
 
 // readRun yields the timestamps from revision newest back to the beginning of its run. It returns the newest
 // revision of the run before, or 0 if there is none, or if yield has returned false.
-func (x *timeIndex) readRun(v store.View, newest int64, yield func(origin.Stamp) bool) int64 {
+func (x *timeIndex) readRun(v store.View, newest int64, yield func(origin.RevTime) bool) int64 {
 	run := runSummary{earliest: math.MaxInt64}
-	for stamp := range stampsBackward(v, newest) {
-		if stamp.Rev < newest && stamp.Rev%runSpacing == 0 {
-			run.previous = stamp.Rev
+	for revTime := range revTimesBackward(v, newest) {
+		if revTime.Rev < newest && revTime.Rev%runSpacing == 0 {
+			run.previous = revTime.Rev
 			break
 		}
-		if !yield(stamp) {
+		if !yield(revTime) {
 			return 0
 		}
-		if stamp.Time == 0 {
+		if revTime.Time == 0 {
 			continue
 		}
-		run.earliest = min(run.earliest, stamp.Time)
-		if stamp.Pulse && len(run.pulses) < origin.Witnesses {
-			run.pulses = append(run.pulses, stamp)
+		run.earliest = min(run.earliest, revTime.Time)
+		if revTime.Pulse && len(run.pulses) < origin.Witnesses {
+			run.pulses = append(run.pulses, revTime)
 		}
 	}
 	if run.previous > 0 && newest%runSpacing == 0 {

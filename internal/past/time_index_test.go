@@ -26,7 +26,7 @@ func TestRevAtLikeWholeSearch(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n, pulseEvery := pasttest.NewNode(t, history), []int{5, 100, 1 << 30}[seed%3]
 		reader := past.New(n.Store, nil)
-		var stamps []origin.Stamp
+		var revTimes []origin.RevTime
 		for i := range 3 * history {
 			at, path := noon.Add(time.Duration(i)*time.Second), "/x"
 			switch {
@@ -38,14 +38,14 @@ func TestRevAtLikeWholeSearch(t *testing.T) {
 				at = at.Add(time.Duration(r.IntN(2000)-1000) * time.Second)
 			}
 			if rev := n.Set(at, path, ""); !at.IsZero() {
-				stamps = append(stamps, origin.Stamp{Rev: rev, Time: at.UnixNano(), Pulse: path == pulsePath})
+				revTimes = append(revTimes, origin.RevTime{Rev: rev, Time: at.UnixNano(), Pulse: path == pulsePath})
 			}
 			if i%10 != 9 {
 				continue
 			}
 
-			stamps = slices.DeleteFunc(stamps, func(s origin.Stamp) bool { return s.Rev <= n.Store.FirstKept() && i >= history })
-			newestFirst := slices.Clone(stamps)
+			revTimes = slices.DeleteFunc(revTimes, func(s origin.RevTime) bool { return s.Rev <= n.Store.FirstKept() && i >= history })
+			newestFirst := slices.Clone(revTimes)
 			slices.Reverse(newestFirst)
 			asked := noon.Add(time.Duration(i-r.IntN(history+200)) * time.Second)
 			got, _ := reader.RevAt(t.Context(), asked)

@@ -147,7 +147,7 @@ func TestWritesFollowGroups(t *testing.T) {
 	}
 	l := b.login(manyGroups("@", MaxGroups))
 	var steps []store.Step
-	for i := range store.MostSteps {
+	for i := range store.MaxSteps {
 		steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/a/%d", i)})
 	}
 	m, err := store.EncodeTxn(steps)

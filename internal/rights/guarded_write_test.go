@@ -62,7 +62,7 @@ func TestStepsOfUsers(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, b.applyTo(format))
 	var steps []store.Step
-	for i := range store.MostSteps {
+	for i := range store.MaxSteps {
 		steps = append(steps, store.Step{Kind: store.Set, Path: fmt.Sprintf("/a/%d", i)})
 	}
 

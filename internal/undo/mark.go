@@ -228,7 +228,7 @@ func MarkIn(fields []byte, rev int64) Mark {
 		}
 		numbers[i], rest = number, rest[n:]
 	}
-	if numbers[0] >= uint64(rev) || numbers[1] > store.MostSteps {
+	if numbers[0] >= uint64(rev) || numbers[1] > store.MaxSteps {
 		return m
 	}
 

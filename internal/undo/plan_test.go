@@ -59,8 +59,8 @@ func TestSplitKeepsToEachLimit(t *testing.T) {
 		"one more":         {nil, manyFiles(513, "/d", "b"), 1, 2},
 		"with checks":      {manyFiles(513, "/d", "a"), manyFiles(513, "/d", "b"), 1, 3},
 		"old nodes":        {nil, manyFiles(129, "/d", "b"), 0, 2},
-		"most bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.LargestValue/2)), 1, 1},
-		"more bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.LargestValue/2+1)), 1, 2},
+		"most bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2)), 1, 1},
+		"more bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2+1)), 1, 2},
 		"deep paths":       {nil, manyFiles(50, strings.Repeat("/d", 99), ""), 1, 2},
 		"long paths":       {nil, manyFiles(500, "/"+strings.Repeat("d", 4000), ""), 1, 2},
 		"file to dir":      {Tree{"/d": plain("")}, manyFiles(1, "/d", ""), 1, 2},
@@ -100,7 +100,7 @@ func TestMarks(t *testing.T) {
 	}
 	assert.Equal(t, Mark{}, MarkIn(origin.AppendNote(nil, []byte("0123456789")), 1<<62))
 
-	undoing.undoes, undoing.files = store.MaxRev, store.MostSteps
+	undoing.undoes, undoing.files = store.MaxRev, store.MaxSteps
 	assert.T(t, len(undoing.Tag()) <= origin.MaxTag)
 }
 
@@ -256,7 +256,7 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 }
 
 func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
-	large := func(size int) File { return File{Value: make([]byte, store.LargestValue/2+size), Rev: 1} }
+	large := func(size int) File { return File{Value: make([]byte, store.MaxValue/2+size), Rev: 1} }
 	var order []string
 	for _, part := range Split(Undo, []Change{
 		{Path: "/a", Is: large(2), Want: large(1), movesBackTo: "/b"},

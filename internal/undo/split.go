@@ -19,11 +19,11 @@ const maxPathBytes = 1 << 20
 // LimitsOf returns the limits of a transaction in a cluster with that format of mutations.
 func LimitsOf(format int) Size {
 	if format == 0 {
-		return Size{store.MaxSteps, store.MaxValue, store.MaxTxnNames, maxPathBytes}
+		return Size{store.MaxStepsOfFormat0, store.MaxValueOfFormat0, store.MaxTxnNames, maxPathBytes}
 	}
 	// Leave room for the checks that the node adds for a restricted user. Each has a path of three
 	// components, /ctl/user/NAME.
-	return Size{store.MostSteps, store.LargestValue, store.MaxTxnNames - 3*store.MaxChecks, maxPathBytes}
+	return Size{store.MaxSteps, store.MaxValue, store.MaxTxnNames - 3*store.MaxChecks, maxPathBytes}
 }
 
 func (s Size) plus(o Size) Size {

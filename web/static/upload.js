@@ -8,7 +8,7 @@ import { element } from "./line.js";
 import { textOf } from "./text.js";
 import { size } from "./value.js";
 
-const LARGEST = 2 << 20; // bytes of a value: store.LargestValue
+const LARGEST = 2 << 20; // bytes of a value: store.MaxValue
 const MOST_SHOWN = 100_000; // bytes of the two values in a difference
 
 /**

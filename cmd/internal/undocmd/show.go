@@ -24,7 +24,7 @@ func TimeText(t, now time.Time) string {
 
 // These limits shorten the diff before a confirmation, since nobody reads thousands of differences.
 const (
-	maxDiffs     = store.MostSteps // a larger plan shows only someDiffs diffs and a summary
+	maxDiffs     = store.MaxSteps // a larger plan shows only someDiffs diffs and a summary
 	someDiffs    = 10
 	maxDiffBytes = 256 << 10 // if the diffs are longer in total, a summary is shown
 	maxListed    = 20        // the most paths that a message or a summary lists

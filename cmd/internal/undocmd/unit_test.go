@@ -190,7 +190,7 @@ func TestUndoChecksSourceThatIsBack(t *testing.T) {
 // The two values do not fit into one transaction, and the source is taken just before the first.
 func TestUndoKeepsTargetOfSourceThatWasLeftOut(t *testing.T) {
 	c := newCluster(t)
-	moved := strings.Repeat("m", store.LargestValue*2/3)
+	moved := strings.Repeat("m", store.MaxValue*2/3)
 	c.put(undo.Tree{"/d/from": plain(moved)})
 	c.put(undo.Tree{"/d/to": plain(strings.ToUpper(moved))})
 	assert.Equal(t, nil, c.move(t.Context(), true))

@@ -24,10 +24,10 @@ func TestLimitsAreDocumented(t *testing.T) {
 	values := map[string]string{
 		"store.MaxQuotas":          number(store.MaxQuotas),
 		"client.MaxReason":         number(client.MaxReason) + " bytes",
-		"store.LargestValue":       size(store.LargestValue),
+		"store.MaxValue":           size(store.MaxValue),
 		"store.MaxPath":            number(store.MaxPath) + " bytes",
 		"store.MaxNames":           number(store.MaxNames),
-		"store.MostSteps":          number(store.MostSteps),
+		"store.MaxSteps":           number(store.MaxSteps),
 		"store.MaxTxnNames":        number(store.MaxTxnNames),
 		"client.MaxHolders":        number(client.MaxHolders),
 		"client.MaxLocks":          number(client.MaxLocks),

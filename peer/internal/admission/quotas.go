@@ -21,10 +21,10 @@ type quotaGuard struct {
 }
 
 // maxOpenWeight is an upper bound on the quota usage that all open writes can add together, including
-// transactions of many small files. (Steps beyond store.MaxSteps count towards maxOpenBytes, through
-// store.ExtraCost.) No quota is checked while there is room for twice this amount. When the checks
-// begin, all writes that were admitted without a check therefore still fit.
-const maxOpenWeight = maxOpenBytes + 2*store.LargestValue + maxOpen*store.MaxSteps*store.EntryWeight
+// transactions of many small files. (Steps beyond store.MaxStepsOfFormat0 count towards maxOpenBytes,
+// through store.ExtraCost.) No quota is checked while there is room for twice this amount. When the
+// checks begin, all writes that were admitted without a check therefore still fit.
+const maxOpenWeight = maxOpenBytes + 2*store.MaxValue + maxOpen*store.MaxStepsOfFormat0*store.EntryWeight
 
 // admitWrite reserves room for a mutation, or returns an error that wraps store.ErrQuota. The caller must
 // later pass the claims to release. The node's own writes pass even if a client has crowded their

@@ -164,7 +164,7 @@ func TestBootRestoreBad(t *testing.T) {
 		`"/b": not a directory`:     func(r *Restore) { r.Files = saved("/b/a", "/b") },
 		`"/a": value too large`: func(r *Restore) {
 			r.Files = func(yield func(store.File, error) bool) {
-				yield(store.File{Path: "/a", Value: make([]byte, store.LargestValue+1)}, nil)
+				yield(store.File{Path: "/a", Value: make([]byte, store.MaxValue+1)}, nil)
 			}
 		},
 		"the disk broke": func(r *Restore) {

@@ -71,7 +71,7 @@ type deletion []store.Step
 
 // maxTogether limits the deletions in one transaction. A write costs consensus much more than the store. So
 // the writes of clients wait less for deletions that share transactions.
-const maxTogether = store.MaxSteps / 2
+const maxTogether = store.MaxStepsOfFormat0 / 2
 
 // groupSize returns how many of these deletions may share a transaction, so that their paths always fit.
 func groupSize(all []deletion) int {

@@ -70,7 +70,7 @@ func TestDifferences(t *testing.T) {
 func TestTransactionsFit(t *testing.T) {
 	d := keyspace.Dir("/some/dir")
 	var changes []keyChange
-	zeros := make([]byte, store.LargestValue/64)
+	zeros := make([]byte, store.MaxValue/64)
 	for i := range 3000 {
 		c := putOf(fmt.Sprint("/key/", i), zeros[:i*i%len(zeros)])
 		if i%7 == 0 {
@@ -118,7 +118,7 @@ func TestFoldRevisions(t *testing.T) {
 	assert.Equal(t, 3, n)
 	assert.Equal(t, []keyChange{putOf("a", []byte("2")), deletionOf("b")}, changes)
 
-	large := make([]byte, store.LargestValue/3)
+	large := make([]byte, store.MaxValue/3)
 	revs = nil
 	for i := range 5 {
 		revs = append(revs, etcdRevision{
@@ -149,7 +149,7 @@ func TestUnfitKeys(t *testing.T) {
 		{strings.Repeat("k", 4000), "", 0},
 		{strings.Repeat("k", 5000), "the key has 5000 bytes", 0},
 		{strings.Repeat("\xff", 2000), "the key has 2000 bytes", 0},
-		{"/a", fmt.Sprint("the value has ", 2*store.LargestValue, " bytes"), 2 * store.LargestValue},
+		{"/a", fmt.Sprint("the value has ", 2*store.MaxValue, " bytes"), 2 * store.MaxValue},
 	} {
 		got := unfitReason(d, c.key, make([]byte, c.value))
 		assert.T(t, strings.HasPrefix(got, c.want) && (got == "") == (c.want == ""), got)

@@ -136,7 +136,7 @@ type txnSize struct{ steps, bytes, names int }
 const ownSteps = 2
 
 func (s txnSize) fits() bool {
-	return s.steps+ownSteps <= client.MostSteps && s.bytes <= store.LargestValue-maxStateBytes &&
+	return s.steps+ownSteps <= client.MostSteps && s.bytes <= store.MaxValue-maxStateBytes &&
 		s.names <= store.MaxTxnNames-maxStateNames
 }
 
@@ -265,8 +265,8 @@ func unfitReason(d keyspace.Dir, key string, value []byte) string {
 	if err := store.CheckPath(keyspace.LinkOf(d.Path(key))); err != nil {
 		return fmt.Sprintf("the key has %d bytes, which is too long: %v", len(key), err)
 	}
-	if len(value) > store.LargestValue-maxStateBytes {
-		return fmt.Sprintf("the value has %d bytes, and may have %d", len(value), store.LargestValue-maxStateBytes)
+	if len(value) > store.MaxValue-maxStateBytes {
+		return fmt.Sprintf("the value has %d bytes, and may have %d", len(value), store.MaxValue-maxStateBytes)
 	}
 	return ""
 }

@@ -59,8 +59,8 @@ func (b *benchmark) run(ctx context.Context, inv *subcmd.Invocation, _ []string)
 		return cli.Usagef("invalid -count %d: use 1 to %d operations", b.n, maxOps)
 	case b.clients < 1 || b.clients > maxConcurrency:
 		return cli.Usagef("invalid -c %d: use 1 to %d concurrent operations", b.clients, maxConcurrency)
-	case b.size < 0 || b.size > store.LargestValue:
-		return cli.Usagef("invalid -size %d: use 0 to %d bytes", b.size, store.LargestValue)
+	case b.size < 0 || b.size > store.MaxValue:
+		return cli.Usagef("invalid -size %d: use 0 to %d bytes", b.size, store.MaxValue)
 	}
 	signal.Ignore(syscall.SIGPIPE) // survive a closed stdout, so that the files are still deleted
 	b.dir = "/bench-" + rand.Text()

@@ -140,7 +140,7 @@ func (p *bulkWrite) checkFiles() error {
 		switch {
 		case ctl.Contains(f.Path):
 			err = subcmd.UsageError(f.Path + ": the cluster keeps /ctl for itself")
-		case len(f.Value) > store.LargestValue:
+		case len(f.Value) > store.MaxValue:
 			err = client.ErrValueTooLarge
 		case err != nil || i == 0:
 		case f.Path == p.files[i-1].Path:

@@ -183,11 +183,11 @@ func (im *importer) readFile(name, path string, mode fs.FileMode) error {
 		return err
 	}
 	defer f.Close()
-	value, err := io.ReadAll(io.LimitReader(f, store.LargestValue+1))
+	value, err := io.ReadAll(io.LimitReader(f, store.MaxValue+1))
 	if err != nil {
 		return err
 	}
-	if len(value) > store.LargestValue {
+	if len(value) > store.MaxValue {
 		return fmt.Errorf("%s: %w", name, client.ErrValueTooLarge)
 	}
 	im.addFile(path, name, value, "", 0)

@@ -145,11 +145,11 @@ func (s *steps) addStep(line string) error {
 	value := st.Bytes()
 	s.size += len(value)
 	switch {
-	case s.txn.Len() == store.MostSteps:
-		return fmt.Errorf("a transaction has at most %d steps", store.MostSteps)
-	case s.size > store.LargestValue && len(value) <= store.LargestValue:
+	case s.txn.Len() == store.MaxSteps:
+		return fmt.Errorf("a transaction has at most %d steps", store.MaxSteps)
+	case s.size > store.MaxValue && len(value) <= store.MaxValue:
 		return fmt.Errorf("the values of all steps together exceed the limit: %w", client.ErrValueTooLarge)
-	case s.size > store.LargestValue:
+	case s.size > store.MaxValue:
 		return client.ErrValueTooLarge
 	}
 

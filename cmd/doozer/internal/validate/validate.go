@@ -12,7 +12,7 @@ import (
 )
 
 // MaxLine is the limit for a line of input. The largest value fits even if every byte is escaped.
-const MaxLine = 8 * store.LargestValue
+const MaxLine = 8 * store.MaxValue
 
 // Error says what is wrong with the input. Doozer ends with exit status 65 then.
 type Error string

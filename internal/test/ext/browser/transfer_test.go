@@ -164,7 +164,7 @@ func TestBrowserUploads(t *testing.T) {
 	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
 
 	b.visit("#/app")
-	b.upload("large", fmt.Sprintf("new Uint8Array(%d)", store.LargestValue+1))
+	b.upload("large", fmt.Sprintf("new Uint8Array(%d)", store.MaxValue+1))
 	b.untilSays("#file .notice", "the limit of a value")
 	b.upload("a (1).txt", `""`)
 	b.until(text("#file .notice"), "/app/a (1).txt: This path is invalid: it has a space. "+

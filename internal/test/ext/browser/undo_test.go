@@ -84,7 +84,7 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/ctl/format", "1")
-	const n = store.MostSteps + 10
+	const n = store.MaxSteps + 10
 	for _, value := range []string{"good", "bad"} {
 		for i := range n {
 			w.set(fmt.Sprint("/d/", i), value)
@@ -122,7 +122,7 @@ func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/ctl/format", "1")
-	values := map[string]string{"a": "a", "b": "b", "large": strings.Repeat("\xff", store.LargestValue*2/3)}
+	values := map[string]string{"a": "a", "b": "b", "large": strings.Repeat("\xff", store.MaxValue*2/3)}
 	w.set("/d/to/large", values["large"]+"replaced")
 	for name, value := range values {
 		w.set("/d/from/"+name, value)

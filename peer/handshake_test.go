@@ -349,8 +349,8 @@ func TestNextReleaseLinks(t *testing.T) {
 		_, err := stranger(t, r, handshake.NewID(), func(h *proto.Hello) { h.Newest = handshake.NewestVersion + 1 })
 		assert.Equal(t, nil, err)
 		_, err = stranger(t, r, handshake.NewID(), func(h *proto.Hello) {
-			h.Version, h.Newest, h.Via = handshake.NewestVersion+1, handshake.NewestVersion+2, "9.9"
+			h.Version, h.Newest = handshake.NewestVersion+1, handshake.NewestVersion+2
 		})
-		assert.T(t, err != nil && strings.Contains(err.Error(), `to release "9.9" first`), err)
+		assert.T(t, err != nil && strings.Contains(err.Error(), fmt.Sprint("speaks version ", handshake.NewestVersion+1)), err)
 	})
 }

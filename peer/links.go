@@ -221,11 +221,10 @@ func (l *loop) remoteOf(id consensus.ID) *remote {
 }
 
 // linkUp adopts a new link. It closes the link instead if an existing link to the same node takes
-// precedence, if the link's version is too old, or if the node would exceed maxRemotes.
+// precedence, or if the node would exceed maxRemotes.
 func (l *loop) linkUp(k *link) {
 	old := l.remotes[k.id]
-	// The required protocol version can have risen since the handshake.
-	if old == nil && len(l.remotes) >= maxRemotes || !l.me.AcceptsVersion(k.version) {
+	if old == nil && len(l.remotes) >= maxRemotes {
 		k.conn.Close()
 		return
 	}

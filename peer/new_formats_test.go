@@ -51,7 +51,6 @@ func TestFirstNewNames(t *testing.T) {
 			poll.Until(t, "all nodes have the files", func() bool {
 				return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "1"
 			})
-			assert.T(t, !r.node.me.AcceptsVersion(6))
 		}
 		late := start(t, testConfig(nodes[0].Started.Addr))
 		assert.Equal(t, "/größe", late.file("/größe"))

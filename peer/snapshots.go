@@ -46,8 +46,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	m.Urgent, m.Offered = n.isCopyUrgent, hello.Offered
 	m.StartFrom(n.st, hello.Base)
 	begun := time.Now()
-	learned := func(after int64) (*proto.Learned, error) { return n.learnedFor(hello, after) }
-	if err := snapshot.Send(conn, handshake.Version(hello), m, learned, n.copies); err != nil {
+	if err := snapshot.Send(conn, handshake.Version(hello), m, n.learnedSince, n.copies); err != nil {
 		n.linkLog.Info("a snapshot transfer was aborted", "by", conn.RemoteAddr(), "err", err)
 		return
 	}
@@ -75,19 +74,13 @@ func (l *loop) snapshotMoment() snapshot.Moment {
 	return m
 }
 
-var errTooOld = errors.New("the other node's release is too old for this cluster")
-
-// learnedFor returns the entries that follow a snapshot for the node that has sent hello, or errTooOld
-// if that node's release cannot read them: see snapshot.Learned.
-func (n *node) learnedFor(hello *proto.Hello, after int64) (*proto.Learned, error) {
+// learnedSince returns the entries that follow a snapshot: see snapshot.Learned.
+func (n *node) learnedSince(after int64) (*proto.Learned, error) {
 	entries, ok := askLoop(n.life.ctx, n, func(l *loop) *proto.Learned {
 		return snapshot.LearnedSince(l.machine, l.st.View().Applied(), after)
 	})
-	switch {
-	case !ok:
+	if !ok {
 		return nil, context.Cause(n.life.ctx)
-	case !n.me.AcceptsVersion(handshake.Version(hello)): // these entries may be of a later format
-		return nil, errTooOld
 	}
 	return entries, nil
 }
@@ -262,14 +255,16 @@ func (l *loop) knownAddresses() []string {
 	})
 }
 
-// closeOldLinks closes the links to nodes that do not speak a version of the peer protocol which
-// the tree requires now. They are refused when they return.
+// closeOldLinks closes the links to nodes that have registered a release that is too old. At format 0,
+// the handshake cannot recognize such a node before it has registered. They are refused when they return.
 func (l *loop) closeOldLinks() {
 	for _, r := range l.remotes {
-		if r.link == nil || l.me.AcceptsVersion(r.link.version) {
+		if r.link == nil {
 			continue
 		}
-		l.cfg.Log.Warn("ended the link to a node that is too old for this cluster now", "node", r.id, "addr", r.addr)
-		l.closeLink(r)
+		if err := l.me.CheckRegistered(r.id, r.addr); err != nil {
+			l.cfg.Log.Warn("ended a link", "node", r.id, "err", err)
+			l.closeLink(r)
+		}
 	}
 }

@@ -29,6 +29,7 @@ const (
 	ReasonStarting      Reason = "STARTING"       // nothing is missing; the node continues by itself
 	ReasonNeedsDecision Reason = "NEEDS_DECISION" // only an operator can end the wait
 	ReasonConflict      Reason = "CONFLICT"       // an operator must decide between clusters with different data
+	ReasonOldRelease    Reason = "OLD_RELEASE"    // other nodes run a release that is too old for this one
 	ReasonRecovering    Reason = "RECOVERING"     // the journals have yet to save the recovered tree
 )
 

@@ -30,6 +30,7 @@ var (
 	causeNone          = Cause{"none", ""}
 	causeUnreachable   = Cause{"unreachable", runbook + "no-node-answers"}
 	causeWaits         = Cause{"waits", runbook + "nodes-wait"}
+	causeOldRelease    = Cause{"old-release", runbook + "a-node-is-too-old"}
 	causeNoMajority    = Cause{"no-majority", runbook + "quorum-is-lost"}
 	causeNotDurable    = Cause{"not-durable", runbook + "writes-are-not-saved"}
 	causeConflict      = Cause{"conflict", runbook + "two-clusters-have-met"}

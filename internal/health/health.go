@@ -108,13 +108,13 @@ func Assess(f Facts) Verdict {
 		return collect(f.certificates(), waiting([]Wait{own}))
 	case !HearsMajority(f.Status):
 		// Journals and backups cannot report without a majority, so their silence means nothing.
-		return collect(f.certificates(), f.noMajority(), f.conflicts(), f.mixedClusters(), f.failedJournals(),
-			f.differingTrees(), f.unconfirmedTrees(), f.contradictions())
+		return collect(f.certificates(), f.oldRelease(Down), f.noMajority(), f.conflicts(), f.mixedClusters(),
+			f.failedJournals(), f.differingTrees(), f.unconfirmedTrees(), f.contradictions())
 	}
 
 	found := collect(f.conflicts(), f.mixedClusters(), f.certificates(),
 		f.differingTrees(), f.unconfirmedTrees(), f.contradictions(),
-		f.notDurable(), f.slowNetwork(),
+		f.notDurable(), f.slowNetwork(), f.oldRelease(AtRisk),
 		f.silentMembers(), f.restartingMembers(), f.cutMembers(), f.uncallableMembers(), f.failedLookups(),
 		f.lostWrites(), f.lowRevisions(), f.emptySlots(), f.failedJournals(),
 		f.lateJournals(), f.missingJournals(), f.fullTree(), f.refusingNodes(), f.failedEtcdPorts(),

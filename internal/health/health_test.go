@@ -202,6 +202,9 @@ var situations = []struct {
 		*f = Facts{Waiting: []Wait{{proto.ReasonConflict, clause}}}
 	},
 		"down conflict: two clusters have met: a:1 waits for a decision: this node has the data of another cluster"},
+	{0, func(f *Facts) {
+		*f = Facts{Waiting: []Wait{{proto.ReasonOldRelease, "a:1 waits for an upgrade"}, {proto.ReasonWaiting, "b:1 waits"}}}
+	}, "down old-release: no clients are served yet: a:1 waits for an upgrade; b:1 waits"},
 	{0, func(f *Facts) { *f = Facts{} }, "down unreachable: all nodes are unreachable"},
 	{0, func(f *Facts) { *f = Facts{Stuck: errors.New("it hangs")} },
 		"down stuck: this node does not report its state: it hangs"},
@@ -337,5 +340,25 @@ func TestDeniedJournalNeedsNoSpace(t *testing.T) {
 		f := healthy(3)
 		f.Status.Recovery.Own.Problem = problem
 		assert.T(t, strings.Contains(Assess(f)[0].Cure, want), Assess(f))
+	}
+}
+
+// Old nodes take a member for unreachable that runs a new release, and refuses them.
+func TestOldReleaseComesBeforeSilence(t *testing.T) {
+	for _, c := range []struct {
+		version string
+		silent  []int
+		want    Cause
+	}{
+		{"v1.9.0", nil, causeNone},
+		{"v1.9.0", []int{2}, causeOldRelease},
+		{"v1.9.0", []int{1, 2}, causeOldRelease},
+		{"v1.10.0", []int{2}, causeSilent},
+		{"v1.10.0", []int{1, 2}, causeNoMajority},
+	} {
+		f := healthy(3)
+		f.Status.Version = c.version
+		silenceMembers(&f, c.silent...)
+		assert.Equal(t, c.want, Assess(f)[0].Cause, c)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
 )
 
@@ -135,6 +136,27 @@ func (f Facts) silentMembers() Finding {
 		f.unlessInConflict(addrs,
 			"Start the node, or repair its network. "+
 				"If it is permanently lost, replace it, or run doozer members remove")}
+}
+
+// cureOldRelease is the advice if nodes refuse each other because some of them are too old.
+const cureOldRelease = "Stop all nodes and start them with the new release, or run " + supported.Oldest +
+	" on all of them first. Do not force a quorum, and remove no member"
+
+// oldRelease returns a finding if a member is silent while other nodes are too old for this release. That
+// member may run, and refuse them.
+func (f Facts) oldRelease(state State) Finding {
+	var old []string
+	for _, n := range f.nodes() {
+		if supported.Check(n.Addr, n.Version) != nil {
+			old = append(old, name(n.Addr, n.ID)+" runs "+n.Version)
+		}
+	}
+	if old == nil || f.members(isSilent) == nil {
+		return Finding{}
+	}
+	return Finding{state, causeOldRelease,
+		list(old, ", ") + ", so a member that runs a release after " + supported.Oldest + " stays out of the cluster",
+		cureOldRelease}
 }
 
 func (f Facts) restartingMembers() Finding {

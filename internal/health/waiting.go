@@ -30,7 +30,7 @@ func ForJournals(closed string) proto.Wait {
 
 // NeedsOperator reports whether only an operator can end a wait.
 func NeedsOperator(cause proto.Reason) bool {
-	return cause == proto.ReasonNeedsDecision || cause == proto.ReasonConflict
+	return cause == proto.ReasonNeedsDecision || cause == proto.ReasonConflict || cause == proto.ReasonOldRelease
 }
 
 // WaitOfRefusal returns the Wait of the node at addr, which has refused a client with READONLY.
@@ -60,6 +60,8 @@ func waiting(nodes []Wait) Finding {
 	case slices.Contains(causes, proto.ReasonConflict):
 		return Finding{Down, causeConflict, "two clusters have met: " + list(clauses, "; "),
 			"The other cluster may still serve clients. Decide whose data counts, and delete no journal"}
+	case slices.Contains(causes, proto.ReasonOldRelease):
+		return Finding{Down, causeOldRelease, "no clients are served yet: " + list(clauses, "; "), cureOldRelease}
 	case slices.Contains(causes, proto.ReasonNeedsDecision):
 		cure = "Decide as the node says, and delete no journal"
 	case slices.Contains(causes, proto.ReasonStarting): // The other nodes wait for the starting node.

@@ -14,8 +14,8 @@
 //   - nothing: the tree of a new cluster is empty (new_cluster.go)
 //
 // A node takes no tree that lacks its durable data (decision.go), unless an operator says so
-// (operator.go), and none that is superseded (superseded.go). While it waits, it says why
-// (wait_reason.go).
+// (operator.go), and none that is superseded (superseded.go). It begins no cluster next to nodes of a
+// release that is too old (old_nodes.go). While it waits, it says why (wait_reason.go).
 //
 // Members announce themselves at seed addresses where no member is, so that a node that begins there
 // finds them (announce.go).

@@ -55,7 +55,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 
 	me := *s.me.Load()
 	me.Offer = func(*proto.Hello) *proto.Offer { return offer }
-	me.Journal, me.Offers, me.OffersFormat, me.Stage = "", nil, 0, proto.Stage_TAKING
+	me.Journal, me.Offers, me.Stage = "", nil, proto.Stage_TAKING
 	if own.state.hasOffer() {
 		me.Stage = proto.Stage_NONE
 	}
@@ -64,9 +64,6 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	var tree *store.Store
 	if o != nil {
 		me.Journal, me.Offers, tree = o.journal, offer.State, o.tree
-	}
-	if tree != nil {
-		me.OffersFormat = handshake.NeededFormat(tree.View())
 	}
 	s.offered.Store(tree)
 	s.me.Store(&me)

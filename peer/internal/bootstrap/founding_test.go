@@ -173,29 +173,11 @@ func TestOneRoundIsNotEnough(t *testing.T) {
 	assert.Equal(t, recovery.StartConfirm, decideFounding("A2", first, third).Kind)
 }
 
-// A cluster begins with the new format if all of its founders know that, and so do the seeds that
-// become spares.
+// A cluster begins with the newest format that its founders know.
 func TestFirstFormat(t *testing.T) {
-	assert.Equal(t, store.Format, handshake.KnownFormat(handshake.NewestVersion))
-	round := []seedReply{{Version: handshake.NewestVersion}}
-	for _, c := range []struct {
-		version uint32
-		want    int
-	}{
-		{handshake.VersionRenewals, 3},
-		{handshake.VersionGroups, 2},
-		{handshake.VersionAwaits, 1},
-		{handshake.VersionFormat, 1},
-		{handshake.VersionFormat - 1, 0},
-	} {
-		round = append(round, seedReply{Version: c.version})
-		assert.Equal(t, c.want, firstFormat(round))
-	}
-
-	for _, format := range []int{0, 1, store.Format} {
-		me := identity()
-		o, err := new(Config).foundCluster(me, 5000, format, founder{id: me.ID, addr: me.Addr})
-		assert.Equal(t, nil, err)
-		assert.Equal(t, format, o.Store.View().Format())
-	}
+	format := firstFormat([]seedReply{{Version: handshake.NewestVersion}})
+	me := identity()
+	o, err := new(Config).foundCluster(me, 5000, format, founder{id: me.ID, addr: me.Addr})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, store.Format, o.Store.View().Format())
 }

@@ -61,6 +61,15 @@ func unusableJournal(what string) ownState {
 // decideNext returns this node's next step, from the replies in this round and in the previous one. The
 // seeds' replies come first, in the order of the seeds. This round includes the node's own reply.
 func decideNext(own ownState, seeds int, before, now []seedReply) recovery.StartStep {
+	next := decideByAnswers(own, seeds, before, now)
+	if wait, ok := waitForUpgrade(now); ok && next.Kind != recovery.StartAttach {
+		return wait
+	}
+	return next
+}
+
+// decideByAnswers is decideNext without regard to nodes that are too old.
+func decideByAnswers(own ownState, seeds int, before, now []seedReply) recovery.StartStep {
 	if addr := cmp.Or(own.original, holderOf(own, now)); addr != "" {
 		return waitFor(fmt.Sprintf(
 			"an operator: this node and %s have the same journal, %s: stop the node with the copy, and delete the copy",

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
@@ -47,6 +48,7 @@ type seeker struct {
 
 	findings Findings // what the node has learned about its data so far
 	dispute  dispute
+	releases map[string]string // by node id: see noteReleases; it changes only between two rounds
 	// failing is when takeTree began to fail. It is reset when the node chooses a step other than
 	// StartAttach.
 	failing time.Time
@@ -163,6 +165,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if err == nil {
 				return o, nil
 			}
+			s.noteReleases(err)
 			news, why = nil, reasonAfter(err).describe()
 		case recovery.StartWait:
 			why = s.explainWait(next.Obstacle, own, now).describe()
@@ -204,7 +207,7 @@ func (s *seeker) decideRound(ctx context.Context, own ownState, before, now []se
 // reach this node.
 func (s *seeker) explainWait(obstacle recovery.Obstacle, own ownState, round []seedReply) waitReason {
 	r := waitReason{Obstacle: obstacle}
-	if obstacle.Cause == proto.ReasonNeedsDecision {
+	if health.NeedsOperator(obstacle.Cause) {
 		s.answer() // so that even a node without seeds can report why it waits
 	}
 	if !own.state.hasOffer() || !recovery.HasData(repliesOf(round)) {
@@ -311,9 +314,12 @@ func (s *seeker) askAll(ctx context.Context, own ownState, before []seedReply) (
 	return round, true
 }
 
-// lacksKnown reports whether any node that answered in the previous round has not answered yet.
+// lacksKnown reports whether any node that answered in the previous round, or was refused as too old, has
+// not answered yet.
 func lacksKnown(before []seedReply, missing map[string]bool) bool {
-	return slices.ContainsFunc(before, func(w seedReply) bool { return w.Answered && missing[w.Addr] })
+	return slices.ContainsFunc(before, func(w seedReply) bool {
+		return (w.Answered || w.tooOld() != nil) && missing[w.Addr]
+	})
 }
 
 // ownReply is the answer of this node to itself.
@@ -347,6 +353,9 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	}
 
 	hello, err := me.Ask(ctx, addr)
+	if err == nil {
+		err = supported.Check(addr, s.releases[hello.Id])
+	}
 	noConn := dialError(err)
 	claimed := addr == s.cfg.Advertise
 	switch {

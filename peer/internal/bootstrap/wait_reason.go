@@ -59,6 +59,7 @@ func (r *waitReason) addRound(round []seedReply) {
 	holders := make(map[string]map[string]string) // the address of each node, by journal and id
 	for _, w := range round {
 		switch {
+		case w.tooOld() != nil: // the obstacle names it
 		case !w.Answered && w.Problem != nil:
 			r.silent = append(r.silent, w)
 		case w.hasTree() && w.Offer != nil && !w.Offer.Quorum:

@@ -21,17 +21,19 @@
 //
 // # Two releases in one cluster
 //
-// Clusters are upgraded one node at a time, so each release works with the ones before it. Old clients
-// and nodes ignore new fields. When a node has to know what another one understands, raise the version
+// Clusters are upgraded one node at a time, so this release works with each one since supported.Oldest.
+// The handshake refuses a node of an earlier release, with the step to take: see version.go. Nodes ignore
+// fields that they do not know. When a node has to know what another one understands, raise the version
 // of the protocol:
 //
-//  1. Raise NewestVersion in identity.go by one. oldestVersion stays. Two nodes speak the highest
-//     version that both know.
-//  2. Send new messages only if link.version allows it, or Version(hello) for a snapshot. All nodes read
-//     the log, whichever links they have. So a new kind of entry needs a format: see store/format.go.
-//  3. After the next release, oldestVersion may go up by one, and the old code can go. versions.via
-//     then names the last release that spoke the old version. A node that is too old is refused, and
-//     both logs say which release to upgrade to first.
+//  1. Raise NewestVersion by one, and add it to knownFormats. Two nodes speak the highest version that
+//     both know.
+//  2. Send new messages only if Version(hello) allows it.
+//  3. All nodes read the log, whichever links they have. So a new kind of entry needs a format: see
+//     store/format.go. From the announcement of that format on, refuse the nodes that do not know it, in
+//     checkRelease, and end their links and snapshots.
+//  4. When supported.Oldest rises, raise oldestVersion to the version of that release, and delete the
+//     code for the versions below it. helloVersion stays.
 package handshake
 
 import (
@@ -357,7 +359,7 @@ func (me *Identity) admitCaller(conn *proto.Conn, req *proto.Request, h, mine *p
 	}
 
 	ask := &proto.Hello{Id: me.ID, Nonce: access.Nonce()}
-	me.versions().writeTo(ask)
+	me.writeVersions(ask)
 	challenge := encodeHello(ask)
 	proofs, err := challengeCaller(conn, req, challenge)
 	if err != nil {

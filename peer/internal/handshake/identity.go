@@ -51,9 +51,8 @@ type Identity struct {
 	Offer func(asker *proto.Hello) *proto.Offer
 	// Offers describes the saved state that this node offers for a recovery while it has no live tree. It
 	// is nil if there is none.
-	Offers       *proto.TreeState
-	OffersFormat int               // the mutation format of the state in Offers
-	Tree         func() store.View // the tree of this node; nil: it has none yet
+	Offers *proto.TreeState
+	Tree   func() store.View // the tree of this node; nil: it has none yet
 
 	// Superseded says that the state in Offers is superseded. Ask then sends an empty offer, so that the
 	// nodes which still serve that cluster ask for the full offer.
@@ -73,7 +72,7 @@ func IsDrillRefusal(err error) bool {
 }
 
 // nameInHello returns the cluster name that nodes compare in a handshake. In a restore drill the name
-// contains a space, which no real name does. So real nodes of all releases refuse a drill's node before
+// contains a space, which no real name does. So real nodes refuse a drill's node before
 // they learn anything about it.
 func (me *Identity) nameInHello() string {
 	if me.Drill {
@@ -87,7 +86,7 @@ func (me *Identity) Hello() *proto.Hello {
 	h := &proto.Hello{Cluster: me.nameInHello(), Alpha: me.Alpha, Id: me.ID, Addr: me.Addr,
 		Stage: me.Stage, Seeds: me.Seeds, Members: uint32(me.Members), ReadsTakeSecret: me.ReadsTakeSecret(),
 		Journal: me.Journal, Offers: me.Offers, Tree: me.recoverableCluster()}
-	me.versions().writeTo(h)
+	me.writeVersions(h)
 	own := me.Clock.Answer()
 	h.Clock, h.Time = own.Wall, own.Time
 	return h
@@ -106,15 +105,17 @@ func (me *Identity) recoverableCluster() string {
 }
 
 // completeAnswer adds the fields that only authenticated nodes may see to the hello mine: whether the
-// secret is changing and, if asker wants no link, this node's offer for a recovery.
+// secret is changing and, if asker wants no link, this node's offer for a recovery. Offer is not called
+// for a node that is too old, since it would count that node's journal as available.
 func (me *Identity) completeAnswer(mine, asker *proto.Hello) {
 	mine.SecretChanges = me.Secrets.IsChanging()
-	if me.Offer != nil && asker.Want == NoLink && Version(asker) >= VersionRecovery {
+	if me.Offer != nil && asker.Want == NoLink && me.checkRelease(asker) == nil {
 		mine.Offer = me.Offer(asker)
 	}
 }
 
-// checkHello returns an error if the node that sent h cannot be a peer.
+// checkHello returns an error if the node that sent h cannot be a peer. The release is checked last,
+// because a node that is too old holds up a recovery, which a node of an unrelated cluster must not do.
 func (me *Identity) checkHello(h *proto.Hello) error {
 	if err := me.checkVersion(h); err != nil {
 		return err
@@ -131,7 +132,7 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	case h.Id == me.ID:
 		return fmt.Errorf("%s is %w", other, ErrItself)
 	}
-	return nil
+	return me.checkRelease(h)
 }
 
 // checkTree returns an error if the node that sent h has a tree of another cluster, and recovery is on
@@ -159,145 +160,6 @@ var ErrSecrets = errors.New(proto.DetailSecretsDiffer)
 
 // acceptsUnproven reports whether this node accepts peers that do not prove that they know a secret.
 func (me *Identity) acceptsUnproven() bool { return me.Secrets.Everybody() == access.Write }
-
-// versions is the range of versions of the peer protocol that a release supports. Two nodes use the
-// highest version that both support.
-type versions struct {
-	oldest, newest uint32
-	// via is the release to which nodes have to be upgraded first if they speak only versions below
-	// oldest; "": none.
-	via string
-}
-
-// The versions that this release speaks. The comment of the package says how to raise them.
-const (
-	oldestVersion = 3
-	NewestVersion = VersionRest
-)
-
-// versions returns the versions that this node accepts. While recovery is on, all nodes have to
-// know its rules. They also have to know the format of mutations that the tree has, or is about to
-// have.
-func (me *Identity) versions() versions {
-	format := me.OffersFormat
-	if me.Tree != nil {
-		format = NeededFormat(me.Tree())
-	}
-
-	switch {
-	case format > 0:
-		return versions{firstKnowing[min(format, len(firstKnowing)-1)], NewestVersion, me.Release}
-	case len(me.Offers.GetSets()) > 0 || me.recoverableCluster() != "":
-		return versions{VersionRecovery, NewestVersion, me.Release}
-	}
-	return versions{oldest: oldestVersion, newest: NewestVersion}
-}
-
-// NeededFormat returns the format of mutations that a node has to know for a tree.
-func NeededFormat(v store.View) int {
-	text, _ := v.Get(ctl.Format)
-	_, next := ctl.FormatNumbers(string(text))
-	return next
-}
-
-// AcceptsVersion reports whether this node may have a link of that version.
-func (me *Identity) AcceptsVersion(version uint32) bool { return version >= me.versions().oldest }
-
-// VersionDeltas is the first version in which a snapshot comes with the entries that are learned
-// while it is sent.
-const VersionDeltas = 4
-
-// VersionFirstCommit is the first version in which a snapshot names the revision at which its cluster
-// begins. An older node expects a cluster whose first revision is above alpha (the size of the consensus
-// window) to have agreed on a change already.
-const VersionFirstCommit = 5
-
-// VersionRecovery is the first version whose nodes keep the rules of package recovery.
-const VersionRecovery = 6
-
-// VersionFormat is the first version whose nodes know mutations of format 1: see store.Format.
-const VersionFormat = 7
-
-// VersionAwaits is the first version whose nodes announce that their clients wait for reports of what
-// the journals have saved: see proto.Frame. These nodes can also learn a chosen value from their own
-// vote: see consensus.Machine.LearnsByVote.
-const VersionAwaits = 8
-
-// VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
-const VersionGroups = 9
-
-// VersionRenewals is the first version whose nodes know mutations of format 3, which keeps session
-// renewals out of the history and the journals.
-const VersionRenewals = 10
-
-// VersionIDs is the first version whose nodes know mutations of format 4, which can carry a
-// store.WriteID.
-const VersionIDs = 11
-
-// VersionRest is the first version whose nodes also ask for reports of what the journals have saved when
-// a client has seen the revision of a pulse: see durable.Tracker.NoteSeen.
-const VersionRest = 12
-
-// firstKnowing has, for each format of mutations, the first version whose nodes know it.
-var firstKnowing = []uint32{oldestVersion, VersionFormat, VersionGroups, VersionRenewals, VersionIDs}
-
-// KnownFormat returns the highest format of mutations that the nodes with a version of the peer
-// protocol know.
-func KnownFormat(version uint32) (format int) {
-	for format+1 < len(firstKnowing) && firstKnowing[format+1] <= version {
-		format++
-	}
-	return format
-}
-
-// writeTo sets the versions in a hello. Releases that know only one version compare it with the
-// oldest.
-func (v versions) writeTo(h *proto.Hello) { h.Version, h.Newest, h.Via = v.oldest, v.newest, v.via }
-
-// versionsOf returns the versions of the node that sent h.
-func versionsOf(h *proto.Hello) versions {
-	return versions{oldest: h.Version, newest: max(h.Version, h.Newest), via: h.Via}
-}
-
-// common returns the highest version that both speak; ok is false if there is none.
-func (v versions) common(other versions) (version uint32, ok bool) {
-	version = min(v.newest, other.newest)
-	return version, version >= v.oldest && version >= other.oldest
-}
-
-// Version returns the version that this node and the one that sent h use, once each has accepted
-// the other's hello.
-func Version(h *proto.Hello) uint32 { return min(NewestVersion, versionsOf(h).newest) }
-
-// String returns text such as "version 3".
-func (v versions) String() string {
-	if v.oldest == v.newest {
-		return fmt.Sprint("version ", v.newest)
-	}
-	return fmt.Sprintf("versions %d to %d", v.oldest, v.newest)
-}
-
-// checkVersion returns an error if this node has no version in common with the node that sent h.
-func (me *Identity) checkVersion(h *proto.Hello) error {
-	mine, theirs := me.versions(), versionsOf(h)
-	if _, ok := mine.common(theirs); ok {
-		return nil
-	}
-	return noCommonVersion(fmt.Sprintf("%.100q", h.Addr), theirs, fmt.Sprintf("%q", me.Addr), mine)
-}
-
-// noCommonVersion returns an error that says how to upgrade the older one of two nodes.
-func noCommonVersion(other string, theirs versions, self string, mine versions) error {
-	older, via := other, mine.via
-	if theirs.oldest > mine.newest {
-		older, via = self, theirs.via
-	}
-	way := "no release speaks to both"
-	if via != "" {
-		way = fmt.Sprintf("upgrade %s to release %.40q first", older, via)
-	}
-	return fmt.Errorf("%s speaks %v of the peer protocol, %s %v: %s", other, theirs, self, mine, way)
-}
 
 // EncodeState converts a recovery.State to its wire form.
 func EncodeState(s recovery.State) *proto.TreeState {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -39,7 +38,7 @@ func nodeOf(t *testing.T, cluster string, recovers bool) *Identity {
 		Cluster: "c",
 		Alpha:   512,
 		Addr:    "127.0.0.1:1",
-		Release: "1.7",
+		Release: "v1.11.0",
 		Secrets: access.Open(),
 		Tree:    st.View,
 	}
@@ -155,17 +154,6 @@ func TestOffer(t *testing.T) {
 			assert.T(t, answer.Offer == nil)
 		}
 	})
-}
-
-// A release that does not know the rules of recovery is refused while recovery is on.
-func TestVersionWhileRecoveryIsOn(t *testing.T) {
-	older := &proto.Hello{Version: 3, Newest: VersionRecovery - 1, Cluster: "c", Alpha: 512, Id: NewID(), Addr: "old:1"}
-	assert.Equal(t, nil, nodeOf(t, "ONE", false).checkHello(older))
-	err := nodeOf(t, "ONE", true).checkHello(older)
-	assert.T(t, err != nil && strings.HasSuffix(err.Error(), `upgrade "old:1" to release "1.7" first`), err)
-	newer := nodeOf(t, "ONE", true).Hello()
-	assert.Equal(t, uint32(VersionRecovery), newer.Version) // so the older release refuses it, too
-	assert.Equal(t, uint32(3), nodeOf(t, "ONE", false).Hello().Version)
 }
 
 func TestStateOnTheWire(t *testing.T) {

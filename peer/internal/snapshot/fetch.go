@@ -53,6 +53,7 @@ func Fetch(
 			Store:         st,
 			Consensus:     in.delta.state,
 			From:          addr,
+			Sender:        hello.Id,
 			FirstCommit:   FirstCommit(handshake.Version(hello), in.firstCommit, me.Alpha),
 			Bytes:         in.bytes,
 			SecretChanges: hello.SecretChanges,

@@ -1,0 +1,110 @@
+package handshake
+
+import (
+	"fmt"
+
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/supported"
+	"github.com/ha/doozer/proto"
+)
+
+// The versions of the peer protocol. The comment of the package says how to raise them.
+const (
+	// helloVersion is the version that has defined the exchange of hellos. A hello names it as the oldest
+	// version of its sender. So a node of any release completes the handshake, and names its release, and
+	// checkRelease can refuse it with the step to take.
+	helloVersion = 3
+
+	oldestVersion = 12 // the version of the release supported.Oldest
+	NewestVersion = 12 // the version of this release
+)
+
+// VersionDeltas is the first version in which a snapshot comes with the entries that are learned
+// while it is sent.
+const VersionDeltas = 4
+
+// VersionFirstCommit is the first version in which a snapshot names the revision at which its cluster
+// begins. An older node expects a cluster whose first revision is above alpha (the size of the consensus
+// window) to have agreed on a change already.
+const VersionFirstCommit = 5
+
+// VersionRecovery is the first version whose nodes keep the rules of package recovery.
+const VersionRecovery = 6
+
+// VersionFormat is the first version whose nodes know mutations of format 1: see store.Format.
+const VersionFormat = 7
+
+// VersionAwaits is the first version whose nodes announce that their clients wait for reports of what
+// the journals have saved: see proto.Frame. These nodes can also learn a chosen value from their own
+// vote: see consensus.Machine.LearnsByVote.
+const VersionAwaits = 8
+
+// VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
+const VersionGroups = 9
+
+// VersionRenewals is the first version whose nodes know mutations of format 3, which keeps session
+// renewals out of the history and the journals.
+const VersionRenewals = 10
+
+// VersionIDs is the first version whose nodes know mutations of format 4, which can carry a
+// store.WriteID.
+const VersionIDs = 11
+
+// VersionRest is the first version whose nodes also ask for reports of what the journals have saved when
+// a client has seen the revision of a pulse: see durable.Tracker.NoteSeen.
+const VersionRest = 12
+
+// knownFormats has, for each version from oldestVersion on, the highest format of mutations that its
+// nodes know.
+var knownFormats = map[uint32]int{12: 4}
+
+// KnownFormat returns the highest format of mutations that nodes know which speak a version that Version
+// has returned.
+func KnownFormat(version uint32) int { return knownFormats[version] }
+
+// Version returns the version that this node and the one that sent h use, once each has accepted
+// the other's hello.
+func Version(h *proto.Hello) uint32 { return min(NewestVersion, max(h.Version, h.Newest)) }
+
+// writeVersions puts this node's versions and its release into a hello.
+func (me *Identity) writeVersions(h *proto.Hello) {
+	h.Version, h.Newest, h.Via = helloVersion, NewestVersion, me.Release
+}
+
+// checkVersion returns an error if this node cannot exchange hellos with the node that sent h.
+func (me *Identity) checkVersion(h *proto.Hello) error {
+	if h.Version > NewestVersion || Version(h) < helloVersion {
+		return fmt.Errorf("%.100q speaks version %d of the peer protocol, and %q version %d",
+			h.Addr, h.Version, me.Addr, NewestVersion)
+	}
+	return nil
+}
+
+// checkRelease returns a *supported.TooOldError if the node that sent h runs a release that is too old.
+//
+// Older releases also speak oldestVersion, so the name of the release decides. A node of supported.Oldest
+// or before leaves Hello.Via empty in two cases:
+//
+//   - Its tree has format 0, and recovery is off. The release is then in the tree: see CheckRegistered.
+//   - It has no tree, and offers no data from which a cluster could be recovered. Such a node may copy a
+//     tree. It names its release when it asks for a link, without which it can neither vote nor write.
+func (me *Identity) checkRelease(h *proto.Hello) error {
+	err := supported.Check(h.Addr, h.Via)
+	if err == nil && h.Via == "" {
+		err = me.CheckRegistered(h.Id, h.Addr)
+	}
+	if err == nil && Version(h) < oldestVersion {
+		return &supported.TooOldError{Addr: h.Addr}
+	}
+	return err
+}
+
+// CheckRegistered returns a *supported.TooOldError if the node with an id has registered a release that
+// is too old in this node's tree. The error calls the node addr.
+func (me *Identity) CheckRegistered(id, addr string) error {
+	if me.Tree == nil {
+		return nil
+	}
+	release, _ := me.Tree().Get(ctl.NodeFile(id, ctl.Version))
+	return supported.Check(addr, string(release))
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -17,23 +18,82 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// upgradedConfig is testConfig for a cluster that begins with the tree of an older release.
-func upgradedConfig(attach ...string) Config {
-	cfg := testConfig(attach...)
-	if len(attach) == 0 {
-		cfg.Restore = &Restore{Rev: 1, Files: saved("/from/before")}
+// stoppedAddr is the address of the node that holdFormat registers.
+const stoppedAddr = "127.0.0.1:9"
+
+// holdFormat gives the cluster of r an old format, and registers a stopped node that knows the format
+// knows. The members cannot raise the format before the test calls forget.
+func (r *running) holdFormat(t *testing.T, admin *client.Client, format, knows string) (forget func()) {
+	t.Helper()
+	id, register, unregister := handshake.NewID(), new(client.Txn), new(client.Txn)
+	for entry, value := range map[string]string{ctl.Addr: stoppedAddr, ctl.Version: "1", ctl.Knows: knows} {
+		register.Set(ctl.NodeFile(id, entry), client.Missing, []byte(value))
+		unregister.Del(ctl.NodeFile(id, entry), client.Clobber)
 	}
-	return cfg
+	_, err := admin.Commit(t.Context(), register)
+	assert.Equal(t, nil, err)
+	r.writeUnchecked(t, ctl.Format, format)
+	return func() {
+		t.Helper()
+		_, err := admin.Commit(t.Context(), unregister)
+		assert.Equal(t, nil, err)
+	}
 }
 
-// The first writes that need a new format wait until the cluster uses it. A cluster that needs none
-// can go back to the release before.
+// awaitNewestFormat waits until some nodes have the highest format.
+func awaitNewestFormat(t *testing.T, nodes ...*running) {
+	t.Helper()
+	for _, r := range nodes {
+		poll.Until(t, "the members raise the format", func() bool { return r.file(ctl.Format) == "4" })
+	}
+}
+
+// A restore keeps the format of its files, and the member raises it without a client.
+func TestRestoredFormatIsRaised(t *testing.T) {
+	for _, format := range []string{"", "0 next 1", "1", "2 next 4", "3", "no number"} {
+		virtual.Run(t, func(t *testing.T) {
+			cfg := testConfig()
+			cfg.Restore = &Restore{Rev: 1, Files: func(yield func(store.File, error) bool) {
+				if format != "" {
+					yield(store.File{Path: ctl.Format, Value: []byte(format)}, nil)
+				}
+			}}
+			awaitNewestFormat(t, start(t, cfg))
+		})
+	}
+}
+
+// One member takes each step, so no write fails. While a node is stopped, the members write nothing more.
+func TestFormatIsRaisedOnce(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := cluster(t, 3, testConfig)
+		first := nodes[0]
+		forget := first.holdFormat(t, first.dial(t), "2", "4")
+		_, lowered := first.Store.View().Get(ctl.Format)
+		time.Sleep(30 * time.Second)
+		assert.Equal(t, "2 next 4", first.file(ctl.Format))
+		forget()
+		awaitNewestFormat(t, nodes...)
+		time.Sleep(30 * time.Second)
+
+		writes := make(map[string]int)
+		changes, _ := first.Store.View().ChangedPaths()
+		for rev, path := range changes {
+			if rev > lowered {
+				writes[path]++
+			}
+		}
+		assert.Equal(t, []int{2, 0}, []int{writes[ctl.Format], writes[ctl.Err]})
+	})
+}
+
+// Writes that need a higher format wait until the cluster uses it.
 func TestFirstNewNames(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		nodes := cluster(t, 3, upgradedConfig)
+		nodes := cluster(t, 3, testConfig)
+		forget := nodes[0].holdFormat(t, nodes[0].dial(t), "0", "4")
 		_, err := nodes[0].dial(t).Set(t.Context(), "/plain", client.Clobber, nil)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, "", nodes[0].file(ctl.Format))
 		var writers sync.WaitGroup
 		for _, r := range nodes {
 			c := r.dial(t)
@@ -46,10 +106,13 @@ func TestFirstNewNames(t *testing.T) {
 			})
 		}
 
+		time.Sleep(time.Second)
+		assert.Equal(t, "", nodes[0].file("/host/10.0.0.1:80"))
+		forget()
 		writers.Wait()
 		for _, r := range nodes {
 			poll.Until(t, "all nodes have the files", func() bool {
-				return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "1"
+				return r.file("/größe") == "/größe" && r.file("/host/10.0.0.1:80") != "" && r.file(ctl.Format) == "4"
 			})
 		}
 		late := start(t, testConfig(nodes[0].Started.Addr))
@@ -61,13 +124,9 @@ func TestFirstNewNames(t *testing.T) {
 // themselves.
 func TestOldNodesAreNamed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		nodes := cluster(t, 2, upgradedConfig)
-		const oldAddr = "127.0.0.1:9"
-		c, old := nodes[0].dial(t), handshake.NewID() // it registers as an older release does
-		register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing,
-			[]byte(oldAddr)).Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1"))
-		_, err := c.Commit(t.Context(), register)
-		assert.Equal(t, nil, err)
+		nodes := cluster(t, 2, testConfig)
+		c := nodes[0].dial(t)
+		forget := nodes[0].holdFormat(t, c, "0", "0")
 		many := new(client.Txn)
 
 		for i := range store.MaxStepsOfFormat0 + 1 {
@@ -78,7 +137,7 @@ func TestOldNodesAreNamed(t *testing.T) {
 		_, long := c.Commit(t.Context(), many)
 		for _, err := range []error{name, large, long} {
 			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
-				strings.Contains(err.Error(), oldAddr), err)
+				strings.Contains(err.Error(), stoppedAddr), err)
 		}
 
 		for text, why := range map[string]string{
@@ -94,12 +153,14 @@ func TestOldNodesAreNamed(t *testing.T) {
 			assert.T(t, err != nil && strings.Contains(err.Error(), why), text, err)
 		}
 
-		_, err = c.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr),
-			client.Clobber).Del(ctl.NodeFile(old, ctl.Version), client.Clobber))
-		assert.Equal(t, nil, err)
-		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
-		assert.Equal(t, nil, err)
-		_, err = c.Set(t.Context(), "/a:b", client.Missing, nil)
+		assert.Equal(t, "0", nodes[0].file(ctl.Format))
+		forget()
+		for _, text := range []string{"4", "1"} { // as scripts do, at the same time as the members
+			_, err := c.Set(t.Context(), ctl.Format, client.Clobber, []byte(text))
+			assert.Equal(t, nil, err)
+			assert.Equal(t, "4", nodes[0].file(ctl.Format))
+		}
+		_, err := c.Set(t.Context(), "/a:b", client.Missing, nil)
 		assert.Equal(t, nil, err)
 		_, err = c.Set(t.Context(), "/large", client.Clobber, make([]byte, store.MaxValue))
 		assert.Equal(t, nil, err)

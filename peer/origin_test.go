@@ -1,16 +1,13 @@
 package peer
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
 // Each change of a client has a time and an author, from the first write to a new cluster.
@@ -25,10 +22,13 @@ func TestOriginInNewCluster(t *testing.T) {
 	assert.T(t, !by.Time.Before(began) && !by.Time.After(time.Now()), by)
 }
 
-// In a cluster with the tree of an older release, changes have a time and an author as soon as the
-// tree has format 1. All nodes keep them, also one that copies the tree later.
+// Changes have a time and an author as soon as the tree has a format above 0. All nodes keep them, also
+// one that copies the tree later.
+//
+// The test runs in real time, because clients on memnet have no address as an author.
 func TestOriginOfChanges(t *testing.T) {
-	first := start(t, upgradedConfig())
+	first := start(t, testConfig())
+	forget := first.holdFormat(t, first.dial(t), "0", "0")
 	c := first.dial(t)
 	w, err := c.Watch(t.Context(), "/x", 0)
 	assert.Equal(t, nil, err)
@@ -42,13 +42,8 @@ func TestOriginOfChanges(t *testing.T) {
 	_, err = c.Set(t.Context(), "/x", client.Clobber, nil)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "", next().Author)
-	// The test runs in real time, because clients on memnet have no address as an author. So a
-	// stall of the machine can outlast the time limit for this change.
-	poll.Until(t, "the format changes in time", func() bool {
-		_, err = c.Set(t.Context(), ctl.Format, client.Clobber, []byte("1"))
-		return err == nil || !strings.Contains(err.Error(), "configuration timed out")
-	})
-	assert.Equal(t, nil, err)
+	forget()
+	awaitNewestFormat(t, first)
 
 	began := time.Now().Add(-time.Millisecond)
 	for _, change := range []func() error{

@@ -343,7 +343,8 @@ func TestSecondNodeWithJournal(t *testing.T) {
 
 // The power is cut twice. Each time a new cluster has all locks, and grants new ones at once,
 // because it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a
-// lock in the fast mode that no disk has, so new ones wait for a lease.
+// lock in the fast mode that no disk has, so new ones wait for a lease. The members raise such a format,
+// so that happens only once.
 func TestLocksAfterPowerCut(t *testing.T) {
 	testenv.SkipIfShort(t)
 	for name, mode := range map[string]struct {
@@ -396,7 +397,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 					assert.T(t, waited >= mode.wait && waited < mode.wait+proto.DefaultLease/2, waited)
 					_, rev, err := c.Get(t.Context(), "/lock")
 					assert.T(t, err == nil && rev > 0, err)
-					v, changes = s.Store.View(), nil
+					v, changes, mode.wait = s.Store.View(), nil, 0
 				}
 			})
 		})

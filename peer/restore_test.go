@@ -94,7 +94,7 @@ func goesOn(t *testing.T, r *running, all []*running) {
 		assert.Equal(t, nil, err)
 		ev, err := w.Next()
 		assert.Equal(t, nil, err)
-		assert.Equal(t, client.Event{Path: path, Value: []byte("hello"), Rev: rev}, ev)
+		assert.Equal(t, []any{path, "hello", rev, false}, []any{ev.Path, string(ev.Value), ev.Rev, ev.Del})
 		w.Close()
 	}
 }

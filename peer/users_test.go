@@ -16,7 +16,6 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
@@ -355,31 +354,20 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 // While a node does not know groups, the error names it. Users without a group work.
 func TestGroupsNeedNewNodes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		cfg := guardedConfig(t, "rw", "ro")()
-		cfg.Restore = &Restore{Rev: 1, Files: saved("/from/before")}
-		r := start(t, cfg)
+		r := start(t, guardedConfig(t, "rw", "ro")())
 		admin := r.enter(t, "rw")
-		const oldAddr = "127.0.0.1:9"
-		old := handshake.NewID()
-		register := new(client.Txn).Set(ctl.NodeFile(old, ctl.Addr), client.Missing, []byte(oldAddr)).
-			Set(ctl.NodeFile(old, ctl.Version), client.Missing, []byte("1")).Set(ctl.NodeFile(old, ctl.Knows),
-			client.Missing, []byte("1"))
-		_, err := admin.Commit(t.Context(), register)
-		assert.Equal(t, nil, err)
+		forget := r.holdFormat(t, admin, "1", "1")
 		_, group := admin.Set(t.Context(), rights.FilePath("@web"), client.Missing, []byte("read /app/**"))
 		_, member := admin.Set(t.Context(), rights.FilePath("one"), client.Missing, []byte("@web"))
 
 		for _, err := range []error{group, member} {
 			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
-				strings.Contains(err.Error(), oldAddr), err)
+				strings.Contains(err.Error(), stoppedAddr), err)
 		}
 
-		_, err = admin.Commit(t.Context(), new(client.Txn).Del(ctl.NodeFile(old, ctl.Addr), client.Clobber).
-			Del(ctl.NodeFile(old, ctl.Version), client.Clobber).Del(ctl.NodeFile(old, ctl.Knows), client.Clobber))
-		assert.Equal(t, nil, err)
 		setUser(t, admin, "plain", "read /app/**")
 		assert.Equal(t, "1", r.file(ctl.Format), "a user needs no more")
+		forget()
 		setUser(t, admin, "one", "@web")
-		assert.Equal(t, "2", r.file(ctl.Format))
 	})
 }

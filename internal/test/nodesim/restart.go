@@ -81,16 +81,21 @@ func damageSnapshots(d journal.Disk, a *journal.Archive) error {
 
 // forgeSnapshots adds a file to each snapshot that the cluster never had. All checksums are right.
 func forgeSnapshots(d journal.Disk, a *journal.Archive) error {
+	return rewriteSnapshots(d, a, func(t *journal.Tree, yield func(store.File, error) bool) {
+		if yield(store.File{Path: "/a-forged-file", Rev: t.Head.Rev}, nil) {
+			allFiles(t)(yield)
+		}
+	})
+}
+
+// rewriteSnapshots replaces the files of each snapshot by those that the function files yields for it.
+func rewriteSnapshots(d journal.Disk, a *journal.Archive, files func(*journal.Tree, func(store.File, error) bool)) error {
 	for _, snap := range a.Snapshots {
 		t, err := a.At(snap.Rev, nil)
 		if err != nil {
 			return err
 		}
-		err = d.SaveSnapshotAs(snap.Path, 0o600, t.Head, func(yield func(store.File, error) bool) {
-			if yield(store.File{Path: "/a-forged-file", Rev: snap.Rev}, nil) {
-				allFiles(t)(yield)
-			}
-		})
+		err = d.SaveSnapshotAs(snap.Path, 0o600, t.Head, func(yield func(store.File, error) bool) { files(t, yield) })
 		if err != nil {
 			return err
 		}

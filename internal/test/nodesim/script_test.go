@@ -55,6 +55,18 @@ var scripts = []script{
 		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
 	},
 	{
+		name: "an old format is raised when all members are back",
+		scenario: on(layout{members: 3, ledger: true}, seconds(1), cutPower.on("abcz"), useFormat0.on("abcz"),
+			start.on("ab"), expectServing.on("ab"), seconds(5), expectOldFormat.on("ab"),
+			start.on("c"), expectNewFormat.on("abc"), start.on("z"), expectLedger.on("abc")),
+	},
+	{
+		name: "a raise of the format continues after a power cut",
+		scenario: on(layout{members: 3, follower: true}, seconds(1), cutPower.on("abcyz"), useFormat3.on("abcz"),
+			start.on("abcyz"), awaitFormat.on("").by(10*time.Second), kill.on("c"), seconds(5),
+			cutPower.on("aby"), start.on("abcy"), expectNewFormat.on("abcy"), seconds(2)),
+	},
+	{
 		name: "one disk makes no write durable",
 		scenario: on(layout{members: 3, shortTimeout: true}, pauseJournal.on("ab"), sendWrite.on("c"), seconds(1),
 			cutPower.on("abc"), emptyDisk.on("c"), start.on("ab"), expectServing.on("ab")),

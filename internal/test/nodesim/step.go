@@ -76,6 +76,7 @@ const (
 	awaitGroups   action = "await a change of the groups for"
 	awaitSlot     action = "await a new member for"
 	awaitFounding action = "await a recovered cluster for" // before its first commit
+	awaitFormat   action = "await a step of the format for"
 )
 
 // Faults of the network.
@@ -133,6 +134,8 @@ const (
 	damageJournal  action = "damage the journal of"
 	forgeJournal   action = "forge the journal of"
 	restoreJournal action = "restore the journal of"
+	useFormat0     action = "put format 0 into the journal of"
+	useFormat3     action = "put format 3 into the journal of"
 )
 
 // Steps of incidents, which need a layout with the ledger. Those that replace a disk cut the power.
@@ -177,6 +180,8 @@ const (
 	expectNoStale   action = "expect no stale read after a write at"
 	expectFresh     action = "expect fresh reads at all nodes"
 	expectJournals  action = "expect one group, with the journals of"
+	expectOldFormat action = "expect an old format at"
+	expectNewFormat action = "expect the highest format at"
 	expectList      action = "expect a list at"  // of files that have not changed
 	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
 	expectRoom      action = "expect room"       // for a tree that is larger than a small disk
@@ -228,7 +233,7 @@ func (w *world) do(s step) error {
 		b.cutPower()
 		memdisk.Exchange(a.disk, b.disk)
 
-	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding:
+	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding, awaitFormat:
 		w.awaitMoment(s)
 
 	case addSlot, removeMember, replaceMember, replaceEarly, useFastMode, useDurableMode:
@@ -401,6 +406,10 @@ func (w *world) doOnDisk(h *host, s step) error {
 		return h.withJournal(damageSnapshots)
 	case forgeJournal:
 		return h.withJournal(forgeSnapshots)
+	case useFormat0:
+		return h.withJournal(setFormat("0"))
+	case useFormat3:
+		return h.withJournal(setFormat("3"))
 	case restoreJournal:
 		return h.withJournal(h.restoreFromJournal)
 	default:
@@ -414,6 +423,8 @@ func (w *world) doAsClientOf(h *host, s step) error {
 	switch s.action {
 	case expectServing:
 		return w.expectServing(h)
+	case expectOldFormat, expectNewFormat:
+		return w.expectFormat(h, s.action == expectNewFormat)
 	case expectNoGap:
 		return h.expectNoGap()
 	case deleteMany:

@@ -28,8 +28,14 @@ import (
 //     can receive an entry after that, not even one that has attached unnoticed before the first
 //     step.
 //
-// The first write that needs the format starts this. Until then the cluster can go back to the
-// older release. A cluster that new nodes found has the format from the start.
+// Upgrades, recoveries and restores keep the format of a tree, so a cluster can begin with any format. The
+// members raise it to baseFormat by themselves. A higher format waits for an operator, or for the first
+// write that needs it, so that the cluster can go back to the previous release until then. Both steps
+// wait for registered nodes that are stopped. A new cluster has its format from the start.
+
+// baseFormat is the highest format that the release supported.Oldest knows. Using it rules out no node
+// that could join, and no downgrade.
+const baseFormat = store.IDsFormat
 
 // Timing of a change of the mutation format.
 const (
@@ -43,7 +49,7 @@ type formatFileError struct {
 }
 
 func (e *formatFileError) Error() string {
-	return fmt.Sprintf("the members write %s themselves, and never lower it; write %d to enable the newest features",
+	return fmt.Sprintf("the members write %s themselves, and never lower it; the highest format is %d",
 		ctl.Format, store.Format)
 }
 
@@ -64,13 +70,9 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		case err != nil:
 			return err
 		case text != "":
-			err := k.writeChecked(ctx, v, []store.Step{fileStep(v, ctl.Format, []byte(text))})
-			if err == nil {
-				k.Log.Info("the format of mutations changes", "to", text)
+			if k.writeFormat(ctx, v, text) == nil {
 				continue
 			}
-			// The write has failed, for example because another node wrote the file first.
-			k.Log.Debug("the format of mutations did not change", "to", text, "err", err)
 		case late == nil:
 			return nil
 		}
@@ -83,6 +85,54 @@ func (k *Keeper) RaiseFormat(ctx context.Context, format int) error {
 		}
 		return &api.FormatError{Silent: late}
 	}
+}
+
+// dueFormat is the next step towards baseFormat, as a member has last seen it.
+type dueFormat struct {
+	text  string // the next content of ctl.Format; "": no step is possible
+	since int64  // when the first healthy member should write it
+}
+
+// raiseOldFormat takes the next step towards baseFormat, if one is possible and it is this member's turn.
+// The other members stand by: see turns.go. It returns when to check again at the latest, or 0 for the
+// next change. Waiting for nodes and journals needs no timer, because each pulse is such a change.
+func (k *Keeper) raiseOldFormat(ctx context.Context) time.Duration {
+	v := k.Store.View()
+	text, _, _ := nextFormat(v, baseFormat) // "" while a node is late or too old
+	if _, rev := v.Get(ctl.Format); rev == store.Dir || !recovery.IsServing(v) {
+		text = ""
+	}
+	if text != k.format.text {
+		k.format = dueFormat{text, k.Now()}
+	}
+	if text == "" {
+		return 0
+	}
+
+	c, ok := k.Node.Cluster(ctx)
+	at, isHealthy := TurnOf(k.Me.ID, &c.Info)
+	if !ok || !isHealthy {
+		return 0
+	}
+	if early := k.format.since + at.Before*int64(groupsTurn) - k.Now(); early > 0 {
+		return time.Duration(early)
+	}
+	if ignoreRace(k.writeFormat(ctx, v, text)) != nil {
+		k.format.since = k.Now() + int64(formatWait)
+	}
+	return soon
+}
+
+// writeFormat writes a result of nextFormat to ctl.Format, unless that file or the members have changed
+// since v.
+func (k *Keeper) writeFormat(ctx context.Context, v store.View, text string) error {
+	err := k.writeChecked(ctx, v, []store.Step{fileStep(v, ctl.Format, []byte(text))})
+	if err != nil { // for example, another node wrote the file first
+		k.Log.Debug("the format of mutations did not change", "to", text, "err", err)
+		return err
+	}
+	k.Log.Info("the format of mutations changes", "to", text)
+	return nil
 }
 
 // nextFormat returns the content of ctl.Format that is to be written next, so that a format can be used.

@@ -37,6 +37,7 @@ func TestLeaveAwaitsUpkeep(t *testing.T) {
 			Me:    me,
 			Store: st,
 			Log:   slog.New(slog.DiscardHandler),
+			Now:   func() int64 { return time.Now().UnixNano() },
 			Pulse: time.Hour,
 			Drain: time.Second,
 		})

@@ -7,7 +7,8 @@
 //     has another journal (new_journal.go)
 //   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go,
 //     journal_probe.go)
-//   - the members agree on a limit for the size of the tree (registration.go)
+//   - the members agree on a limit for the size of the tree (registration.go), and raise an old format of
+//     mutations (format.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node that
 //     hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
 //   - while recovery is on, they replace a member that has ended, and never just remove it (replace.go)
@@ -129,6 +130,7 @@ type Keeper struct {
 	// Only the goroutine of keepMembership uses the following fields.
 	returned   bool // the search for predecessors to replace is finished
 	groups     groupsWatch
+	format     dueFormat
 	shortSince int64 // since when leaving members endanger the quorum, or 0: see awaitedMember
 }
 
@@ -182,6 +184,9 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 		if err != nil && ctx.Err() == nil {
 			k.Log.Warn("membership: trying again", "err", err)
 			again = retryAfter
+		}
+		if due := k.raiseOldFormat(ctx); again == 0 || 0 < due && due < again {
+			again = due
 		}
 		if !wait.ForChange(serving, k.Changed, again) {
 			return

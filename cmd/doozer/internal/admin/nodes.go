@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -39,7 +38,6 @@ type node struct {
 
 	inTree  ctl.Node
 	journal string        // the id of the node's journal, or ""
-	knows   int           // the highest cluster format that the node supports: see ctl.Format
 	slow    bool          // most of the other members report this node as slow
 	answer  time.Duration // the node's usual response time, as the nearest member measures it; 0 if unknown
 }
@@ -50,7 +48,6 @@ type cluster struct {
 	quorum error // the error of a linearizable read, or nil: see noQuorum
 	nodes  []*node
 	slots  []slot
-	format int // the cluster format in use (see ctl.Format), or -1 if unknown
 
 	// Only surveyAll sets the following fields.
 	addrsByID map[string][]string // the addresses that the user gave, by the id of their cluster
@@ -129,11 +126,6 @@ func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.R
 		id, entry := ctl.CutNodeFile(f.Path)
 		of(id).setEntry(entry, string(f.Value))
 	}
-
-	text, _, err := c.Get(ctx, ctl.Format, opt)
-	if cl.format, _ = ctl.FormatNumbers(string(text)); err != nil { // older releases hide this file from users
-		cl.format = -1
-	}
 	return nil
 }
 
@@ -143,9 +135,6 @@ func (n *node) setEntry(entry, value string) {
 	t.Set(entry, value)
 	if entry == ctl.Journal {
 		n.journal = value
-	}
-	if entry == ctl.Knows {
-		n.knows, _ = strconv.Atoi(value) // 0 if the value is not a number
 	}
 	n.Addr, n.Host, n.Version, n.Applied, n.Writable = t.Addr, t.Hostname, t.Version, t.Applied, t.Writable
 }

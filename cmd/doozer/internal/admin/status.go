@@ -149,7 +149,7 @@ func printStatus(inv *subcmd.Invocation, cl *cluster) {
 	inv.Printf("\n%s; %s, %d of them answering; %s\n%s", rev, cli.Plural(len(members), "member", "members"),
 		countAlive(members), cli.Plural(latest.Sessions, "session", "sessions"),
 		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery, showsVerdict(inv))+
-			cl.describeSlowMembers()+cl.describeFullNodes()+cl.describeUnusedFormat())
+			cl.describeSlowMembers()+cl.describeFullNodes())
 
 	if reportsStoreSize(latest) {
 		inv.Printf("%s\n", describeRoom("the store", latest.Bytes, latest.MaxBytes))
@@ -271,20 +271,6 @@ func (cl *cluster) describeFullNodes() (lines string) {
 		}
 	}
 	return lines
-}
-
-// describeUnusedFormat returns a line if all nodes know a higher format than the cluster uses, or "". An
-// operator has to enable some formats, by writing their number to /ctl/format.
-func (cl *cluster) describeUnusedFormat() string {
-	if len(cl.nodes) == 0 || cl.format < 0 {
-		return ""
-	}
-	known := slices.MinFunc(cl.nodes, func(a, b *node) int { return a.knows - b.knows }).knows
-	if known <= cl.format {
-		return ""
-	}
-	return fmt.Sprintf("all nodes know format %d, and %d is in use: if you will not go back to an older release, "+
-		"finish the upgrade by printf %[1]d | doozer set /ctl/format -1\n", known, cl.format)
 }
 
 // isHeard reports whether any node considers the member n alive, even if this program cannot reach n.

@@ -60,8 +60,6 @@ func printGlance(inv *subcmd.Invocation, cl *cluster) {
 		summary = append(summary, strings.Join(recovery, "\n"))
 	}
 	inv.Printf("\n%s\n", wrapLines(notes+cl.describeSlowMembers()+strings.Join(summary, "; ")))
-	// Break the line by hand, so that the command to copy stays on one line.
-	inv.Printf("%s", strings.Replace(cl.describeUnusedFormat(), " finish", "\n  finish", 1))
 }
 
 // hasMixedVersions reports whether the nodes run different releases, as during an upgrade.

@@ -10,7 +10,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 )
@@ -125,18 +124,4 @@ func TestDescribeFullNodes(t *testing.T) {
 	assert.Equal(t,
 		"full: a:1 has refused 12 clients or watches, the last 3s ago; it has 7 of 9 clients and 5 of 5 watches\n",
 		cl.describeFullNodes())
-}
-
-func TestDescribeUnusedFormat(t *testing.T) {
-	a, b := new(node), new(node)
-	cl := &cluster{format: 2}
-	assert.Equal(t, "", cl.describeUnusedFormat())
-	cl.nodes = []*node{a, b}
-	a.setEntry(ctl.Knows, "4")
-	assert.Equal(t, "", cl.describeUnusedFormat(), "the other node knows none")
-	b.setEntry(ctl.Knows, "2")
-	assert.Equal(t, "", cl.describeUnusedFormat())
-	b.setEntry(ctl.Knows, "3")
-	assert.Equal(t, "all nodes know format 3, and 2 is in use: if you will not go back to an older release, "+
-		"finish the upgrade by printf 3 | doozer set /ctl/format -1\n", cl.describeUnusedFormat())
 }

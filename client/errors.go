@@ -67,13 +67,9 @@ func otherRefusal(reason proto.Reason, detail string) *Error {
 	return &Error{Code: proto.Response_OTHER, Reason: reason, Detail: detail}
 }
 
-// decodeRefusal returns the error in a response from a node of any release.
+// decodeRefusal returns the error in a response.
 func decodeRefusal(a *proto.Answer) *Error {
-	e := &Error{Code: a.ErrCode, Reason: proto.Reason(a.Reason), Detail: string(a.Detail), at: a.At}
-	if e.Reason == "" {
-		e.Reason = proto.ReasonInDetail(e.Code, e.Detail)
-	}
-	return e
+	return &Error{Code: a.ErrCode, Reason: proto.Reason(a.Reason), Detail: string(a.Detail), at: a.At}
 }
 
 // errRecovered means that a watch cannot continue across a recovery of the cluster. Every node would

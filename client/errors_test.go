@@ -35,7 +35,6 @@ func TestErrorsMatchByReason(t *testing.T) {
 		for _, a := range []proto.Answer{
 			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte("in other words")},
 			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte(proto.DetailNoQuorum)},
-			{ErrCode: sent.Code, Detail: []byte(sent.Detail)}, // from an older node
 		} {
 			got := decodeRefusal(&a)
 			assert.Equal(t, sent.Reason, got.Reason)

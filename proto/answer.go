@@ -27,7 +27,7 @@ type Answer struct {
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
 	Detail   []byte // the error's text for people
-	Reason   []byte // the error's Reason; older nodes send none: see ReasonInDetail
+	Reason   []byte // the error's Reason, if its code has several
 
 	Stamp    []byte
 	Recorded bool

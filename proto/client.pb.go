@@ -1025,7 +1025,7 @@ type Response struct {
 	Crowded       *bool                  `protobuf:"varint,36,opt,name=crowded" json:"crowded,omitempty"`                   // of any response: this node has far more than its share of the clients, so this one should move
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
-	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go. Nodes up to 1.1.0 send none
+	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

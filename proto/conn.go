@@ -38,7 +38,7 @@ type ConnConfig struct {
 	Own     *Traffic          // a second, unshared byte counter that SetTraffic leaves alone; may be nil
 }
 
-// Conn is a connection that carries frames. InputReady, Read, TryRead, Next, OutputReady, TryAwait,
+// Conn is a connection that carries frames. InputReady, Read, Next, OutputReady, TryAwait,
 // Polled, SetMaxFrame and SetTraffic are for its reader: one goroutine at a time. All other methods are
 // safe for concurrent use.
 type Conn struct {

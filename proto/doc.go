@@ -35,7 +35,7 @@
 // # Reading order
 //
 //   - Messages: client.proto, frame.go, call.go, answer.go.
-//   - Errors: reasons.go, and for older releases error_details.go and compat.go.
+//   - Errors: reasons.go, error_details.go.
 //   - Connections: conn.go, then one file for each direction, with its states: input.go and
 //     output.go, whose queue is in outgoing.go. Below them are tls.go, read_buffer_budget.go, and
 //     package internal/sys/socket with the system calls.

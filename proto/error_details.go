@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// The details by which clients up to release 1.1.0 recognize errors that have the code OTHER, so
-// they never change. New code decides by a Reason. In a response, a detail may follow the number of
+// The details of errors that have the code OTHER. They are part of the protocol (see doc/proto.md), so
+// they never change. Our own code decides by a Reason. In a response, a detail may follow the number of
 // a step, and continue after a colon: "step 2: over quota: /a has 8 of 10 bytes".
 const (
 	DetailOutcomeUnknown = "outcome unknown"                 // the write may have happened, or may still happen
@@ -46,8 +46,19 @@ const DetailRecovered = "the cluster has recovered since"
 // permissions change. All nodes answer the same.
 const DetailRightsChanged = "the rights of the user have changed"
 
-// The details by which nodes up to release 1.1.0 recognize ReasonNoTree and ReasonSecretsDiffer.
+// The details of ReasonNoTree and ReasonSecretsDiffer.
 const (
 	DetailNoTree        = "the node waits for its cluster: see its log"
 	DetailSecretsDiffer = "the secrets differ (DOOZER_RWSECRET)"
 )
+
+// HasDetail reports whether detail equals want, ignoring a step number before it and further text after
+// a colon. For example, "step 2: over quota: /a is full" matches "over quota".
+func HasDetail(detail, want string) bool {
+	_, ofStep := CutStep(detail)
+	if ofStep != "" {
+		detail = ofStep
+	}
+	rest, ok := strings.CutPrefix(detail, want)
+	return ok && (rest == "" || strings.HasPrefix(rest, ": "))
+}

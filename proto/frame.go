@@ -15,8 +15,7 @@ const (
 	MaxFrame     = 4 << 20 // bytes of a message in a frame, without its header
 	LargestValue = 2 << 20 // bytes of a file's value, or of all values in a transaction
 	MostSteps    = 512     // the maximum number of steps in a transaction
-	MaxValue     = 1 << 20 // not the maximum, which is LargestValue: the size that nodes of every release accept
-	MaxSteps     = 128     // not the maximum, which is MostSteps: the steps that nodes of every release accept
+	MaxSteps     = 128     // not the maximum, which is MostSteps: the steps of a mutation of format 0
 	DefaultPort  = "8046"  // where a node listens by default
 )
 

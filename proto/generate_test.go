@@ -18,7 +18,7 @@ func TestFilesHaveOwnNamesInRegistry(t *testing.T) {
 		assert.T(t, strings.HasPrefix(f.Path(), "doozer/") || strings.HasPrefix(f.Path(), "google/"), f.Path())
 		return true
 	})
-	assert.Equal(t, "doozer/client.proto", proto.File_client_proto.Path())
-	assert.Equal(t, "doozer/peer.proto", proto.File_peer_proto.Path())
-	assert.Equal(t, "doozer/journal.proto", journal.File_journal_proto.Path())
+	assert.Equal(t, "doozer/client.proto", proto.File_doozer_client_proto.Path())
+	assert.Equal(t, "doozer/peer.proto", proto.File_doozer_peer_proto.Path())
+	assert.Equal(t, "doozer/journal.proto", journal.File_doozer_journal_proto.Path())
 }

@@ -91,9 +91,3 @@ func (l *HandoffListener) Close() error {
 	<-l.ended
 	return err
 }
-
-// Door is the former name of HandoffListener.
-type Door = HandoffListener
-
-// OpenDoor is the former name of NewHandoffListener.
-func OpenDoor(l net.Listener) *HandoffListener { return NewHandoffListener(l) }

@@ -118,10 +118,6 @@ func (c *Conn) Read() error {
 	return err
 }
 
-// TryRead reads the available input, and reports whether Next can return a frame. It is for a connection
-// with a poller, where it does not wait: see InputReady.
-func (c *Conn) TryRead() (ok bool, err error) { return c.InputReady() }
-
 // Next returns the message of the next buffered frame, without waiting. ok is false if there is
 // none. The message is valid until the next call of InputReady.
 func (c *Conn) Next() (frame []byte, ok bool) {

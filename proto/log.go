@@ -50,8 +50,7 @@ type LogPage struct {
 	Missing []string   `json:"missing,omitempty"` // for people: changes that the node could not search
 	Lacks   int64      `json:"lacks,omitempty"`   // the highest revision of the gaps in Missing; 0: unknown
 
-	// Reasons has the reasons of the revisions in Changes that have one. Nodes of older releases send
-	// none.
+	// Reasons has the reasons of the revisions in Changes that have one.
 	Reasons map[int64]string `json:"reasons,omitempty"`
 
 	// First and Begins are the revision and the time (if known) of the node's oldest change, if the
@@ -59,7 +58,7 @@ type LogPage struct {
 	First  int64     `json:"first,omitempty"`
 	Begins time.Time `json:"begins,omitzero"`
 
-	// Gone answers LogFilter.Gone. Nodes of releases up to 1.8.0 send changes instead.
+	// Gone answers LogFilter.Gone.
 	Gone *GoneList `json:"gone,omitempty"`
 }
 
@@ -72,7 +71,7 @@ type LogEntry struct {
 	Len  int       `json:"len"` // the length of the new value, in bytes
 	By   string    `json:"by,omitempty"`
 
-	Detail *LogDetail `json:"detail,omitempty"` // set if LogFilter.Detail asks; older nodes send none
+	Detail *LogDetail `json:"detail,omitempty"` // set if LogFilter.Detail asks
 }
 
 // LogDetail is the content of a change.

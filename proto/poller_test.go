@@ -218,7 +218,7 @@ func (h *echo) round() (ok bool, err error) {
 	if ok, err := h.c.TryAwait(); !ok {
 		return false, err
 	}
-	ok, err = h.c.TryRead()
+	ok, err = h.c.InputReady()
 	for frame, more := h.c.Next(); more; frame, more = h.c.Next() {
 		h.c.Queue(raw(frame))
 	}

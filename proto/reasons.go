@@ -1,7 +1,5 @@
 package proto
 
-import "cmp"
-
 // Reason names the cause of an error whose code has several. Programs decide by the code and the
 // reason, and show the detail to people. The names never change, but a release may add some.
 type Reason string
@@ -56,7 +54,5 @@ func NewRefusal(code Response_Err, reason Reason, detail string) *Response {
 	return r
 }
 
-// Cause returns the reason of an error from a node of any release, or "".
-func (r *Response) Cause() Reason {
-	return cmp.Or(Reason(r.GetReason()), ReasonInDetail(r.GetErrCode(), r.GetErrDetail()))
-}
+// Cause returns the reason of an error, or "".
+func (r *Response) Cause() Reason { return Reason(r.GetReason()) }

@@ -12,10 +12,6 @@ import (
 // limit on sessions, add a check to peer/gates.go for the write below ctl.Sessions that creates a
 // session.
 
-// LeasePath is a file with the time that a session lives after its last renewal: a Go duration from
-// MinLease to MaxLease, such as 10s. A missing or invalid file means DefaultLease.
-const LeasePath = ctl.Lease
-
 // MaxSessionLease is the longest lease that a single session can have in place of the cluster's.
 const MaxSessionLease = 24 * time.Hour
 
@@ -35,7 +31,8 @@ const (
 )
 
 // Lease returns the lease of sessions that have none of their own. text is the content of the file
-// LeasePath, if it exists.
+// ctl.Lease, if it exists: a Go duration from MinLease to MaxLease, such as 10s. A missing or invalid file
+// means DefaultLease.
 func Lease(text []byte) time.Duration {
 	d, err := ParseLease(text)
 	if err != nil {

@@ -20,8 +20,7 @@ type Status struct {
 	// milliseconds. It is 0 if the node has to contact them, and -1 if there are no others.
 	LeaseMS int64 `json:"lease_ms"`
 
-	// Time is the cluster's time, with which changes are stamped: the median of the members' clocks. It
-	// is zero from older releases.
+	// Time is the cluster's time, with which changes are stamped: the median of the members' clocks.
 	Time time.Time `json:"time,omitzero"`
 	// how far the clock of the node's machine is ahead of Time, in milliseconds; negative: behind
 	ClockAheadMS int64 `json:"clock_ahead_ms,omitempty"`
@@ -47,18 +46,16 @@ type Status struct {
 	MaxBytes int64         `json:"max_bytes"`        // the limit of Bytes for writes at this node; -1 for none
 	Quotas   []QuotaStatus `json:"quotas,omitempty"` // the directories that have a quota
 
-	// the limits of the history: -hist and -histbytes; 0 up to release 1.4.0
+	// the limits of the history: -hist and -histbytes
 	MaxHistory      int   `json:"max_history,omitempty"`
 	MaxHistoryBytes int64 `json:"max_history_bytes,omitempty"`
 
-	Recovery *RecoveryStatus `json:"recovery,omitempty"` // nil from older releases
-	Etcd     *EtcdStatus     `json:"etcd,omitempty"`     // nil without doozerd -etcd
+	Recovery *RecoveryStatus `json:"recovery,omitempty"`
+	Etcd     *EtcdStatus     `json:"etcd,omitempty"` // nil without doozerd -etcd
 
 	// Certificates has the certificate of each node that reports one, followed by its CAs. It is empty
 	// without TLS.
 	Certificates []CertificateStatus `json:"certificates,omitempty"`
-
-	// Releases up to 1.2.0 send none of the following.
 
 	// Hears has an entry for each member from which this node receives messages. The entry lists the ids
 	// of the other members from which that member receives messages.
@@ -66,23 +63,21 @@ type Status struct {
 	// Uncallable has the ids of the members that are connected to this node, but accept no new connection
 	// from it.
 	Uncallable []string `json:"uncallable,omitempty"`
-	// Unresolved has the addresses of the members whose host names this node cannot resolve. Releases up
-	// to 1.3.0 do not send it.
+	// Unresolved has the addresses of the members whose host names this node cannot resolve.
 	Unresolved []string `json:"unresolved,omitempty"`
 	// Restarting has the addresses of the members that keep restarting while this node runs.
 	Restarting []string `json:"restarting,omitempty"`
-	// SlowNetwork is true if even the quorum nearest to this member answers late. Releases up to 1.3.0 do
-	// not send it.
+	// SlowNetwork is true if even the quorum nearest to this member answers late.
 	SlowNetwork bool `json:"slow_network,omitempty"`
 
 	// Forwarded counts the writes that this member has passed to another one since its start, because
 	// its own entries would have delayed the others.
 	Forwarded int64 `json:"forwarded,omitempty"`
 
-	// for how many milliseconds this node has lacked a change that another one has; 0 up to release 1.4.0
+	// for how many milliseconds this node has lacked a change that another one has
 	LagMS int64 `json:"lag_ms,omitempty"`
 
-	// whether the nodes have the same tree; zero up to release 1.3.0
+	// whether the nodes have the same tree
 	Trees TreeStatus `json:"trees,omitzero"`
 	// the port of the node's HTTP API; 0 if it has none
 	HTTPPort int `json:"http_port,omitempty"`
@@ -92,15 +87,13 @@ type Status struct {
 	Rotations map[string]Rotation `json:"rotations,omitempty"`
 	// Rights is the level of permissions of the client that requested the status.
 	Rights Rights `json:"rights,omitempty"`
-	// Settings is nil if the node has no settings file. Releases up to 1.3.0 do not send it.
+	// Settings is nil if the node has no settings file.
 	Settings *SettingsStatus `json:"settings,omitempty"`
 	// Timing has each member's -fill and -prefer flags, by address, if the members differ in them.
-	// Releases up to 1.4.0 do not send it.
 	Timing map[string]string `json:"timing,omitempty"`
-	// Memory is nil if the tree fits into the node's memory. Releases up to 1.8.0 do not send it.
+	// Memory is nil if the tree fits into the node's memory.
 	Memory *MemoryShortage `json:"memory_shortage,omitempty"`
-	// SessionUse is nil unless the store is nearly full, and sessions take a tenth of it or more. Releases
-	// up to 1.9.0 do not send it.
+	// SessionUse is nil unless the store is nearly full, and sessions take a tenth of it or more.
 	SessionUse *SessionUse `json:"session_use,omitempty"`
 }
 
@@ -213,7 +206,6 @@ type MemberStatus struct {
 
 	// LagMS says for how long the member has lacked a change that this node has, in milliseconds. Behind
 	// says that it cannot keep up: its lag has been seconds for a while, which distance never causes.
-	// Releases up to 1.4.0 send neither.
 	LagMS  int64 `json:"lag_ms,omitempty"`
 	Behind bool  `json:"behind,omitempty"`
 }

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
@@ -101,11 +100,4 @@ func auditOf(node Node, warn func(string, ...any)) *audit.Log {
 		return audited.Audit()
 	}
 	return &audit.Log{Warn: warn}
-}
-
-// reasonInDetail returns the reason of an error from a program that embeds this server. Such a
-// program can name a reason only by the detail, as in release 1.1.0.
-func reasonInDetail(code proto.Response_Err, detail string) proto.Reason {
-	detail, _, _ = strings.Cut(detail, ";")
-	return proto.ReasonInDetail(code, detail)
 }

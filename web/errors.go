@@ -65,7 +65,6 @@ type problem struct {
 // problemOf returns an error in the form that the client receives.
 func problemOf(err error) problem {
 	p, reason := api.Describe(err)
-	reason = cmp.Or(reason, reasonInDetail(p.Code, p.Detail))
 	if bad, ok := errors.AsType[*store.PathError](err); ok && p.Detail != "" { // only the number of a step
 		p.Detail += ": " + bad.Error()
 	}

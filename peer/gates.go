@@ -9,10 +9,10 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -156,7 +156,7 @@ func (n *node) checkValue(path string, value []byte) error {
 	return ctlvalue.Check(path, value)
 }
 
-var errOpenUsers = errors.New("users need a cluster with " + access.RWVariable +
+var errOpenUsers = errors.New("users need a cluster with " + secretenv.RWVariable +
 	": without it, every client may do everything")
 
 // checkUsers returns an error if the user's file at path may not be written, because the cluster has no

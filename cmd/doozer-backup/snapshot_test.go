@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
@@ -104,10 +105,10 @@ func TestCopiesOfUser(t *testing.T) {
 		variable, secret string
 		part             bool
 	}{
-		{access.ROVariable, "read", false},
-		{access.RWVariable, "write", false},
-		{access.UserVariable, "all:" + plain, true},
-		{access.UserVariable, "admin:" + plain, false},
+		{secretenv.ROVariable, "read", false},
+		{secretenv.RWVariable, "write", false},
+		{secretenv.UserVariable, "all:" + plain, true},
+		{secretenv.UserVariable, "admin:" + plain, false},
 	} {
 		t.Setenv(c.variable, c.secret)
 		var errs testcluster.Output

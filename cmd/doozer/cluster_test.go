@@ -24,7 +24,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // These scripts have real nodes, processes of their own, which "nodes" starts.
@@ -137,8 +137,8 @@ func startNode(ctx context.Context, ts *testscript.TestScript, name string, flag
 	usual := []string{"-l", addrs[0], "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
 	usual = append(usual, strings.Fields(ts.Getenv("NODE_FLAGS"))...)
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
-	cmd.Env = append(os.Environ(), access.RWVariable+"="+ts.Getenv(access.RWVariable),
-		access.ROVariable+"="+ts.Getenv(access.ROVariable))
+	cmd.Env = append(os.Environ(), secretenv.RWVariable+"="+ts.Getenv(secretenv.RWVariable),
+		secretenv.ROVariable+"="+ts.Getenv(secretenv.ROVariable))
 	p, err := testcluster.Start(name, cmd)
 	ts.Check(err)
 	ts.Defer(p.Kill)

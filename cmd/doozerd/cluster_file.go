@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // clusterFileVerb writes the file of the cluster that this machine's node belongs to.
@@ -107,7 +107,7 @@ func (v *clusterFileVerb) createFile(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if c.Secret(access.RWVariable) == "" {
+	if c.Secret(secretenv.RWVariable) == "" {
 		v.warn("the node has no secrets, so the file describes a cluster that is open to all")
 	}
 	if own != nil {
@@ -153,7 +153,7 @@ func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error)
 	switch {
 	case errors.Is(err, client.ErrPermission):
 		return setup.Members{}, fmt.Errorf("the cluster has secrets that %s lacks: set %s and %s for this command, "+
-			"or use another node", v.machine.Dir, access.RWVariable, access.ROVariable)
+			"or use another node", v.machine.Dir, secretenv.RWVariable, secretenv.ROVariable)
 	case err != nil:
 		return setup.Members{}, fmt.Errorf("%w: %w", errNoAnswer, err)
 	case files[ctl.Name] != v.machine.Name():
@@ -167,7 +167,7 @@ func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error)
 // as when the service gets them from elsewhere. A cluster file without those secrets would turn
 // authentication off.
 func (v *clusterFileVerb) checkSecrets(ctx context.Context, addrs []string) (err error) {
-	for variable, path := range map[string]string{access.RWVariable: ctl.Users + "/-", access.ROVariable: ctl.Lease} {
+	for variable, path := range map[string]string{secretenv.RWVariable: ctl.Users + "/-", secretenv.ROVariable: ctl.Lease} {
 		login := nodeLogin(v.machine)
 		login.Secret, login.OldSecret = v.machine.Secret(variable), v.machine.Secret(variable+"_OLD")
 		err = errors.Join(err, askCluster(ctx, login, addrs, func(ctx context.Context, c *client.Client) error {

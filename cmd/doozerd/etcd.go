@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/access"
 )
@@ -83,8 +84,8 @@ func (opt *options) etcdSettings(addr string) etcdchild.Settings {
 		Flags:       strings.Fields(opt.etcd.flags),
 		Node:        addr,
 		NodeListens: listens,
-		Secret:      os.Getenv(access.RWVariable), // readSecrets has copied secrets from files into the environment.
-		OldSecret:   os.Getenv(access.OldRWVariable),
+		Secret:      os.Getenv(secretenv.RWVariable), // readSecrets has copied secrets from files into the environment.
+		OldSecret:   os.Getenv(secretenv.OldRWVariable),
 		TLS:         opt.tls,
 		Issuer:      opt.issuer(),
 		ClientCerts: opt.peer.ClientKeys,
@@ -147,7 +148,7 @@ func (opt *options) warnOfOpenEtcd(log *slog.Logger) {
 	open := opt.peer.Secrets.Everybody() == access.Write && !opt.peer.ClientKeys
 	if open && isLocal(opt.peer.Addr) && !isLocal(opt.etcd.addr) {
 		log.Warn("other machines can read and write all of etcd's keys, although -listen is only for this machine: "+
-			"set "+access.RWVariable+", or leave out the host of -etcd", "etcd", opt.etcd.addr)
+			"set "+secretenv.RWVariable+", or leave out the host of -etcd", "etcd", opt.etcd.addr)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/redact"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // joinVerb installs a cluster file on this machine. It plans, checks, and only then writes.
@@ -186,7 +186,7 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.E
 func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan) error {
 	path := func(name string) string { return quoteForShell(v.machine.Path(name)) }
 	login := "-client-file " + path(setup.ClientFile)
-	if v.cluster.Secret(access.RWVariable) == "" { // without a secret, join writes no client file
+	if v.cluster.Secret(secretenv.RWVariable) == "" { // without a secret, join writes no client file
 		login = "-a " + quoteForShell(strings.Join(v.cluster.Peers, ","))
 	}
 	start := "doozerd -config " + path(setup.SettingsFile)

@@ -29,6 +29,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/version"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -176,7 +177,7 @@ func (opt *options) readSecrets(stderr io.Writer) (err error) {
 		// and systemd passes its variables to the node.
 		err := secrets.LoadFile(opt.secretsFile)
 		isForRoot := errors.Is(err, os.ErrPermission) && opt.secretsFile == secrets.UnitFile &&
-			(opt.mode == modeCheck || secrets.IsSet(access.RWVariable))
+			(opt.mode == modeCheck || secrets.IsSet(secretenv.RWVariable))
 		if err != nil && !isForRoot {
 			return fmt.Errorf("-secrets: %w", err)
 		}

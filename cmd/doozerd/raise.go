@@ -12,8 +12,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/longlease"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // leaseTimeout limits the attempts to restore the usual session lease after -raise-revisions.
@@ -114,7 +114,7 @@ func (opt *options) endLongLease(ctx context.Context) (ended bool, err error) {
 // askOwnNode connects as an administrator to the running node that opt describes, and calls ask.
 func (opt *options) askOwnNode(ctx context.Context, ask func(context.Context, *client.Client) error) error {
 	login := client.Config{
-		Pinned: true, Secret: os.Getenv(access.RWVariable), OldSecret: os.Getenv(access.OldRWVariable),
+		Pinned: true, Secret: os.Getenv(secretenv.RWVariable), OldSecret: os.Getenv(secretenv.OldRWVariable),
 		TLS: client.Files{CA: opt.tls.CA},
 	}
 	if opt.peer.ClientKeys {

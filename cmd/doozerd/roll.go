@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozer/cmd/doozerd/internal/setup"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // rollVerb is "doozerd roll", which installs a cluster file on all machines, one after another. Package
@@ -90,7 +90,7 @@ func (v *rollVerb) readSettings(c *setup.Cluster) error {
 	if fs.Lookup("tlsclients").Value.String() == "true" {
 		v.Login = []string{"-tlscert", v.cert, "-tlskey", v.key}
 	}
-	if c.Secret(access.RWVariable) == "" { // without a secret, join writes no client file
+	if c.Secret(secretenv.RWVariable) == "" { // without a secret, join writes no client file
 		v.Login = append(v.Login, "-a", strings.Join(c.Peers, ","))
 		if c.HasTLS() {
 			v.Login = append(v.Login, "-tlsca", packageFile("ca.pem"))

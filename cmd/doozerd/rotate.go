@@ -19,7 +19,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -153,8 +153,9 @@ func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
 		}
 	case setup.Finish:
 		tasks[0] += "\n   Until their restart, the nodes accept the old secrets."
-		if next.Secret(access.MetricsVariable) != "" {
-			tasks = slices.Insert(tasks, 0, "Give the file's new "+access.MetricsVariable+" to your monitors, before any restart.")
+		if next.Secret(secretenv.MetricsVariable) != "" {
+			tasks = slices.Insert(tasks, 0,
+				"Give the file's new "+secretenv.MetricsVariable+" to your monitors, before any restart.")
 		}
 		if next.IssuesCertificates() {
 			tasks = append(tasks, "Refresh the client files and copies of ca.pem again, so that they drop the old CA.")
@@ -185,7 +186,7 @@ func (v *rotateVerb) awaitMachines(ctx context.Context) error {
 // credentials.
 func (v *rotateVerb) checkMachines(ctx context.Context) error {
 	c := v.cluster
-	login := client.Config{Secret: c.Secret(access.RWVariable), OldSecret: c.Secret(access.OldRWVariable)}
+	login := client.Config{Secret: c.Secret(secretenv.RWVariable), OldSecret: c.Secret(secretenv.OldRWVariable)}
 	if c.HasTLS() {
 		login.TLS = secure.FromEnv(os.Getenv)
 		login.TLS.CA = v.path

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // This file asks a running cluster what the subcommands need to know.
@@ -34,7 +34,7 @@ func nodeTLS(m *setup.Machine) client.Files {
 
 // nodeLogin returns the configuration of a client with the secrets and TLS files of the machine's node.
 func nodeLogin(m *setup.Machine) client.Config {
-	return client.Config{Secret: m.Secret(access.RWVariable), OldSecret: m.Secret(access.OldRWVariable), TLS: nodeTLS(m)}
+	return client.Config{Secret: m.Secret(secretenv.RWVariable), OldSecret: m.Secret(secretenv.OldRWVariable), TLS: nodeTLS(m)}
 }
 
 // dialable returns the address at which this machine reaches its own listener.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // The goals: how many times as long an operation may take at ten times the size.
@@ -127,7 +127,7 @@ type growthNode struct {
 const growthSecret = "GROWTHBENCHMARKSECRET234567"
 
 func (n *growthNode) start(ctx context.Context, s *system) (err error) {
-	n.system, s.env = s, []string{access.RWVariable + "=" + growthSecret}
+	n.system, s.env = s, []string{secretenv.RWVariable + "=" + growthSecret}
 	if n.dns, err = testcluster.FreeAddr(); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // opensslSettings is the variable that names OpenSSL's configuration file. Unless the caller sets it,
@@ -103,7 +103,7 @@ func main() {
 		exitWith(b.publishSummaries())
 	}
 
-	for _, secret := range []string{access.RWVariable, access.ROVariable, access.UserVariable} {
+	for _, secret := range []string{secretenv.RWVariable, secretenv.ROVariable, secretenv.UserVariable} {
 		os.Unsetenv(secret) // the clusters have their own, or none
 	}
 	if os.Getenv(opensslSettings) == "" {

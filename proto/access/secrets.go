@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // Level is what a client may do. A higher level includes the lower ones.
@@ -26,9 +27,9 @@ const (
 
 // The errors of New.
 var (
-	ErrReadOnlySecret = errors.New("DOOZER_ROSECRET is set and DOOZER_RWSECRET is not: " +
+	errReadOnlySecret = errors.New("DOOZER_ROSECRET is set and DOOZER_RWSECRET is not: " +
 		"writes would be open to all; set both, or DOOZER_RWSECRET alone")
-	ErrSameSecrets = errors.New("DOOZER_ROSECRET is the same as DOOZER_RWSECRET: " +
+	errSameSecrets = errors.New("DOOZER_ROSECRET is the same as DOOZER_RWSECRET: " +
 		"read-only clients could write; make them differ")
 )
 
@@ -65,7 +66,7 @@ func grantOf(secret string, level Level, old bool) grant {
 }
 
 // New returns the Secrets of a cluster: rw grants everything, and ro only reads. An empty one is
-// not set. The error is ErrReadOnlySecret or ErrSameSecrets.
+// not set. The error is errReadOnlySecret or errSameSecrets.
 func New(rw, ro string) (*Secrets, error) { return Config{RW: rw, RO: ro}.New() }
 
 // New returns the Secrets of a cluster, or says which of them are wrong.
@@ -103,7 +104,7 @@ func (c Config) New() (*Secrets, error) {
 
 // NextMetrics returns the secret that takes the place of Metrics when OldRW is removed, or "" if one
 // of them is not set. Nodes accept it already, so that monitors can change over without a gap. It is
-// derived from the new RW, because older releases refuse a cluster file with a further variable.
+// derived from the new RW, so that a cluster file needs no further variable.
 func (c Config) NextMetrics() string {
 	if c.Metrics == "" || c.OldRW == "" {
 		return ""
@@ -115,25 +116,25 @@ func (c Config) NextMetrics() string {
 func (c Config) check() error {
 	switch {
 	case c.RW == "" && c.RO != "":
-		return ErrReadOnlySecret
+		return errReadOnlySecret
 	case c.RW == "" && c.OldRW+c.OldRO != "":
 		return fmt.Errorf("%s or %s is set and %s is not: set the new secret, too",
-			OldRWVariable, OldROVariable, RWVariable)
+			secretenv.OldRWVariable, secretenv.OldROVariable, secretenv.RWVariable)
 	case c.RW != "" && c.RW == c.RO:
-		return ErrSameSecrets
+		return errSameSecrets
 	case c.Metrics != "" && slices.Contains([]string{c.RW, c.RO, c.OldRW, c.OldRO}, c.Metrics):
 		return fmt.Errorf("%s is also a secret for files: a monitor could read them; choose another one",
-			MetricsVariable)
+			secretenv.MetricsVariable)
 	case c.RW != "" && c.RW == c.OldRW:
-		return sameSecrets(OldRWVariable, RWVariable)
+		return sameSecrets(secretenv.OldRWVariable, secretenv.RWVariable)
 	case c.RO != "" && c.RO == c.OldRO:
-		return sameSecrets(OldROVariable, ROVariable)
+		return sameSecrets(secretenv.OldROVariable, secretenv.ROVariable)
 	case c.OldRO != "" && (c.OldRO == c.RW || c.OldRO == c.OldRW):
 		return fmt.Errorf("%s is also a secret for writes: read-only clients could write; choose new secrets",
-			OldROVariable)
+			secretenv.OldROVariable)
 	case c.RO != "" && c.RO == c.OldRW:
 		return fmt.Errorf("%s is also %s: read-only clients could write; choose a new secret",
-			ROVariable, OldRWVariable)
+			secretenv.ROVariable, secretenv.OldRWVariable)
 	}
 	return nil
 }

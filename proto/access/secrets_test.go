@@ -59,9 +59,9 @@ func TestGrantTakesNoDigest(t *testing.T) {
 
 func TestSecretsThatANodeRefuses(t *testing.T) {
 	_, err := New("", "read me")
-	assert.Equal(t, ErrReadOnlySecret, err)
+	assert.Equal(t, errReadOnlySecret, err)
 	_, err = New("same", "same")
-	assert.Equal(t, ErrSameSecrets, err)
+	assert.Equal(t, errSameSecrets, err)
 }
 
 // While secrets are replaced, the old ones still grant what they did.
@@ -140,7 +140,7 @@ func TestEnvironment(t *testing.T) {
 	assert.Equal(t, "write", levelOf(s, "w"))
 	assert.Equal(t, "read", levelOf(s, "r"))
 	_, err = FromEnv(env("DOOZER_ROSECRET", "r"))
-	assert.Equal(t, ErrReadOnlySecret, err)
+	assert.Equal(t, errReadOnlySecret, err)
 
 	assert.Equal(t, "", Presented(env()))
 	assert.Equal(t, "r", Presented(env("DOOZER_ROSECRET", "r")))

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto/access"
 )
 
 // The checks in this file find secrets that differ from what their author meant. They cause warnings and
@@ -57,7 +57,7 @@ func findDoubts(text string) (doubts []string) {
 		if unitSetting.MatchString(name) {
 			doubts = append(doubts, fmt.Sprintf("%d: %s works only in a unit, and sets no secret here", i+1, name))
 		}
-		if !slices.Contains(access.Variables(), name) {
+		if !slices.Contains(secretenv.Variables(), name) {
 			continue
 		}
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto/access"
 )
 
 // IsSet reports whether the environment has a secret, or names its file.
@@ -42,8 +41,8 @@ func LoadFile(path string) error {
 			return fmt.Errorf("%s:%d: %w", path, f.Line, err)
 		}
 	}
-	if !IsSet(access.RWVariable) {
-		return fmt.Errorf("%s does not set %s, so the node would be open to all", path, access.RWVariable)
+	if !IsSet(secretenv.RWVariable) {
+		return fmt.Errorf("%s does not set %s, so the node would be open to all", path, secretenv.RWVariable)
 	}
 	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/secretenv"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -39,7 +38,7 @@ func prepare(stderr io.Writer, node bool) error {
 	}
 
 	values := make(map[string]string)
-	for _, name := range access.Variables() {
+	for _, name := range secretenv.Variables() {
 		s, err := secretenv.Find(os.Getenv, name)
 		if err != nil {
 			return err
@@ -48,7 +47,7 @@ func prepare(stderr io.Writer, node bool) error {
 			warn(name + doubt)
 		}
 		values[name] = cmp.Or(s.Text, values[name])
-		if isCluster := name == access.RWVariable || name == access.ROVariable; isCluster && s.Text != s.Literal {
+		if isCluster := name == secretenv.RWVariable || name == secretenv.ROVariable; isCluster && s.Text != s.Literal {
 			values[name+"_OLD"] = cmp.Or(values[name+"_OLD"], s.Literal)
 		}
 	}
@@ -61,9 +60,9 @@ func prepare(stderr io.Writer, node bool) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if user := values[access.UserVariable]; user != "" && !strings.Contains(user, ":") {
+	if user := values[secretenv.UserVariable]; user != "" && !strings.Contains(user, ":") {
 		return fmt.Errorf(`%s has to be a user's name and secret, as "doozer user add" prints them: <name>:<secret>`,
-			access.UserVariable)
+			secretenv.UserVariable)
 	}
 	return nil
 }
@@ -107,16 +106,16 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 		named = uri.Secret
 	}
 
-	user, _, byUser := strings.Cut(getenv(access.UserVariable), ":")
+	user, _, byUser := strings.Cut(getenv(secretenv.UserVariable), ":")
 	switch {
 	case refused && named != "":
 		return "sk in the address is not a secret of this cluster"
 	case refused && byUser:
-		return access.UserVariable + " names no user of this cluster, or has a wrong secret"
-	case refused && getenv(access.RWVariable) != "":
-		return access.RWVariable + " is not a secret of this cluster"
+		return secretenv.UserVariable + " names no user of this cluster, or has a wrong secret"
+	case refused && getenv(secretenv.RWVariable) != "":
+		return secretenv.RWVariable + " is not a secret of this cluster"
 	case refused:
-		return access.ROVariable + " is not a secret of this cluster"
+		return secretenv.ROVariable + " is not a secret of this cluster"
 	case strings.Contains(named, ":"):
 		return "sk in the address does not allow this"
 	case named != "":
@@ -124,8 +123,8 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 	case byUser:
 		return "the rules of the user " + user + ` decide; "doozer user list ` + user +
 			`" shows them to administrators`
-	case getenv(access.ROVariable) != "":
-		return access.RWVariable + " is not set: " + access.ROVariable + " only allows reads"
+	case getenv(secretenv.ROVariable) != "":
+		return secretenv.RWVariable + " is not set: " + secretenv.ROVariable + " only allows reads"
 	}
-	return access.RWVariable + " is not set; " + access.ROVariable + " is enough for reads"
+	return secretenv.RWVariable + " is not set; " + secretenv.ROVariable + " is enough for reads"
 }

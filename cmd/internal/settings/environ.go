@@ -10,8 +10,8 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto/access"
 )
 
 // CleanEnviron normalizes the environment variables that all programs share: see textfile.Value. From
@@ -38,7 +38,7 @@ func CleanEnviron(node bool, warn func(text string)) error {
 		}
 
 		tidy := strings.TrimRight(value, "\r\n")
-		if slices.Contains(read, name) && !slices.Contains(access.Variables(), name) {
+		if slices.Contains(read, name) && !slices.Contains(secretenv.Variables(), name) {
 			tidy = textfile.Value(value)
 		}
 		if tidy != value && strings.HasPrefix(name, "DOOZER") {

@@ -73,6 +73,11 @@ var rules = []rule{
 		why:   "a program that uses the client must not link a node and its dependencies",
 	},
 	{
+		from:  []string{"client/..."},
+		never: []string{"internal/rights/...", "proto/access"},
+		why:   "only nodes check secrets and rules; the names of the secrets' variables are in internal/text/secretenv",
+	},
+	{
 		from:  []string{"internal/journaling/..."},
 		never: []string{"server/...", "web/...", "peer/..."},
 		why:   "the journal's writer is a process of its own, which also runs on machines without a node",

@@ -1,5 +1,5 @@
-// Package secretenv reads secrets from environment variables, and from the files that such
-// variables name. The programs and the Go client read them in the same way.
+// Package secretenv names the environment variables that hold secrets, and reads them and the files
+// that such variables name. The programs and the Go client read them in the same way.
 package secretenv
 
 import (
@@ -10,15 +10,35 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto/access"
 )
+
+// The environment variables of the secrets, and of a user's name and secret, as in
+// "deploy:6MSKHYCO…". There are no flags for them, since all users of a machine can see its command
+// lines.
+const (
+	RWVariable   = "DOOZER_RWSECRET"
+	ROVariable   = "DOOZER_ROSECRET"
+	UserVariable = "DOOZER_USER"
+
+	// MetricsVariable has the secret for metrics and health. Only nodes read it.
+	MetricsVariable = "DOOZER_METRICS_SECRET"
+
+	// These variables hold the cluster's previous secrets during a rotation.
+	OldRWVariable = "DOOZER_RWSECRET_OLD"
+	OldROVariable = "DOOZER_ROSECRET_OLD"
+)
+
+// Variables returns all variables that have a secret.
+func Variables() []string {
+	return []string{RWVariable, ROVariable, OldRWVariable, OldROVariable, UserVariable, MetricsVariable}
+}
 
 // Secret is the value of a variable. Both fields are empty if it is not set.
 type Secret struct {
 	Text string // the secret, without surrounding blanks, quotes or "NAME="
 
-	// Literal is the whole line. Earlier releases used it as the secret, so a cluster may have been
-	// started with quotes or blanks around its secret. Nodes and clients therefore also accept and
+	// Literal is the whole line. A cluster's stored secret files can date from releases that took the
+	// whole line as the secret, with its quotes or blanks. Nodes and clients therefore also accept and
 	// present Literal, like the old secret during a rotation.
 	Literal string
 }
@@ -43,7 +63,7 @@ func Find(getenv func(string) string, variable string) (s Secret, err error) {
 	}
 
 	// An old secret is used verbatim, since the other nodes may have taken the whole line as the secret.
-	if variable == access.OldRWVariable || variable == access.OldROVariable {
+	if variable == OldRWVariable || variable == OldROVariable {
 		s.Text = s.Literal
 	} else if s.Text, err = meantBy(variable, s.Literal); err != nil {
 		return Secret{}, fmt.Errorf("%s: %w", from, err)
@@ -109,7 +129,7 @@ func CheckPrivate(path string) error {
 // secret during a rotation, or else Secret.Literal if it differs. Both can be "". Presented reads only
 // the files that it needs.
 func Presented(getenv func(string) string) (secret, before string, err error) {
-	for _, variable := range []string{access.UserVariable, access.RWVariable, access.ROVariable} {
+	for _, variable := range []string{UserVariable, RWVariable, ROVariable} {
 		s, err := Find(getenv, variable)
 		if err != nil {
 			return "", "", err
@@ -117,7 +137,7 @@ func Presented(getenv func(string) string) (secret, before string, err error) {
 		if s.Text == "" {
 			continue
 		}
-		if variable != access.UserVariable {
+		if variable != UserVariable {
 			old, err := Find(getenv, variable+"_OLD")
 			if err != nil {
 				return "", "", err

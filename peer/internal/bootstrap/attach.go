@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
@@ -111,7 +112,7 @@ func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr 
 		return err // other reasons to refuse this node come first
 	}
 	return fmt.Errorf("%s: %w: that node requires a secret for reads and this node does not, so it would expose the tree: "+
-		"set %s, or -open-reads if that is intended", addr, handshake.ErrRefused, access.ROVariable)
+		"set %s, or -open-reads if that is intended", addr, handshake.ErrRefused, secretenv.ROVariable)
 }
 
 // deniesReads reports whether the node at addr requires a secret for reads. It tries to read an invalid

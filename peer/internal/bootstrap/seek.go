@@ -18,11 +18,11 @@ import (
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 
@@ -400,7 +400,7 @@ func checkFounder(me *handshake.Identity, h *proto.Hello) error {
 	case int(h.Members) != me.Members:
 		return fmt.Errorf("-members is %d there, and %d here: give all nodes the same number", h.Members, me.Members)
 	case handshake.Version(h) >= handshake.VersionFirstCommit && h.ReadsTakeSecret != me.ReadsTakeSecret():
-		return fmt.Errorf("only one of the two nodes has %s: give all nodes the same secrets", access.ROVariable)
+		return fmt.Errorf("only one of the two nodes has %s: give all nodes the same secrets", secretenv.ROVariable)
 	}
 	return nil
 }

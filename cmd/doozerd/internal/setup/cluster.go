@@ -23,6 +23,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -225,7 +226,7 @@ func Parse(path, text string, flags *flag.FlagSet) (*Cluster, error) {
 
 // secretNames returns the variables with the secrets of a cluster.
 func secretNames() []string {
-	return slices.DeleteFunc(access.Variables(), func(name string) bool { return name == access.UserVariable })
+	return slices.DeleteFunc(secretenv.Variables(), func(name string) bool { return name == secretenv.UserVariable })
 }
 
 func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
@@ -307,11 +308,11 @@ func (c *Cluster) completeSecrets() error {
 	case open == has:
 	case open != "":
 		return fmt.Errorf(`the line "open" does not fit the secrets: write "open = all" without %s, `+
-			`"open = reads" without %s, and otherwise remove it`, access.RWVariable, access.ROVariable)
+			`"open = reads" without %s, and otherwise remove it`, secretenv.RWVariable, secretenv.ROVariable)
 	case has == openAll:
-		return fmt.Errorf("it does not set %s", access.RWVariable)
+		return fmt.Errorf("it does not set %s", secretenv.RWVariable)
 	default:
-		return fmt.Errorf("it does not set %s", access.ROVariable)
+		return fmt.Errorf("it does not set %s", secretenv.ROVariable)
 	}
 	_, err := access.FromEnv(c.Secret)
 	return err

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // checkCluster returns all reasons why a cluster file does not fit the machine. force overrides them,
@@ -31,9 +31,9 @@ func (m *Machine) checkCluster(c *Cluster, force bool) error {
 // belongsTo reports whether the machine shares a CA or the read-write secret with a cluster. A machine
 // that has neither is matched by the cluster's name and addresses.
 func (m *Machine) belongsTo(c *Cluster) bool {
-	secret := m.secrets[access.RWVariable]
+	secret := m.secrets[secretenv.RWVariable]
 	if m.cas != nil || secret != "" {
-		return slices.ContainsFunc(m.cas, c.trusts) || secret != "" && c.accepts(access.RWVariable, secret)
+		return slices.ContainsFunc(m.cas, c.trusts) || secret != "" && c.accepts(secretenv.RWVariable, secret)
 	}
 	_, hasJoined := m.readRecord()
 	isNode := m.Name() == c.Name && (hasJoined || c.listsAny(append(m.Peers(), m.Addr(), m.Listens())))
@@ -106,7 +106,7 @@ func (m *Machine) checkAuthorities(c *Cluster) error {
 // checkSecrets returns an error if the cluster file lacks a secret that the machine uses, or would undo
 // a rotation.
 func (m *Machine) checkSecrets(c *Cluster) (err error) {
-	for _, name := range []string{access.RWVariable, access.ROVariable} {
+	for _, name := range []string{secretenv.RWVariable, secretenv.ROVariable} {
 		switch own, old := m.secrets[name], c.secrets[name+"_OLD"]; {
 		case own == "":
 		case !c.accepts(name, own):
@@ -121,7 +121,7 @@ func (m *Machine) checkSecrets(c *Cluster) (err error) {
 // checkAccess returns an error if the next settings would turn off authentication that a node has.
 func (m *Machine) checkAccess(next values) (err error) {
 	for _, name := range settings.NodeNames(settings.OpensAccess) {
-		if m.IsNode() && m.secrets[access.RWVariable] != "" && next.isOn(name) && !m.settings.isOn(name) {
+		if m.IsNode() && m.secrets[secretenv.RWVariable] != "" && next.isOn(name) && !m.settings.isOn(name) {
 			err = errors.Join(err, fmt.Errorf("the cluster file would turn off authentication: it sets %s", name))
 		}
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // Request has the inputs of a plan besides the files: the flags of join, and what peers have reported.
@@ -144,7 +144,7 @@ func (m *Machine) nodeSettings(c *Cluster, req Request, addr string) values {
 
 	listen, http := m.placeListeners(c, addr)
 	set["listen"], set["http"] = listen, cmp.Or(req.HTTP, http)
-	if c.secrets[access.RWVariable] != "" {
+	if c.secrets[secretenv.RWVariable] != "" {
 		set["secrets"] = m.Path(SecretsFile)
 	}
 	switch c.tls {
@@ -215,7 +215,7 @@ func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int)
 		scheme, p.texts[caFile] = "https://", strings.Join(c.cas, "")
 	}
 
-	client := clientfile.File{Secret: secrets[access.RWVariable], OldSecret: secrets[access.OldRWVariable], CAs: c.cas}
+	client := clientfile.File{Secret: secrets[secretenv.RWVariable], OldSecret: secrets[secretenv.OldRWVariable], CAs: c.cas}
 	if own != "" {
 		client.Nodes = []string{own}
 	}
@@ -232,7 +232,7 @@ func (m *Machine) planClient(c *Cluster, own, http string, ports map[string]int)
 	}
 	if client.Secret != "" {
 		p.texts[ClientFile] = client.Text()
-	} else if m.secrets[access.RWVariable] != "" {
+	} else if m.secrets[secretenv.RWVariable] != "" {
 		// The cluster no longer has a secret, so delete the client file. Its old secret would be refused,
 		// even by nodes that require none.
 		p.texts[ClientFile] = ""
@@ -302,7 +302,7 @@ func (p *Plan) noteCredentials(m *Machine, c *Cluster) {
 	}
 	for _, name := range secretNames() {
 		effect := Restart
-		if p.Addr == "" && name != access.RWVariable { // a backup uses only the read-write secret
+		if p.Addr == "" && name != secretenv.RWVariable { // a backup uses only the read-write secret
 			effect = NoRestart
 		}
 		switch old, next := m.secrets[name], c.secrets[name]; {

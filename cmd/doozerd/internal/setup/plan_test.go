@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/access"
 )
 
@@ -275,7 +276,7 @@ func TestMetricsSecretsOverlap(t *testing.T) {
 	all := steps(t, newText(t))
 	before, _ := parse(all[0])
 	after, _ := parse(all[3])
-	old, next := []byte(before.Secret(access.MetricsVariable)), []byte(after.Secret(access.MetricsVariable))
+	old, next := []byte(before.Secret(secretenv.MetricsVariable)), []byte(after.Secret(secretenv.MetricsVariable))
 	for i, text := range all {
 		c, _ := parse(text)
 		node, err := access.FromEnv(c.Secret)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -69,7 +70,7 @@ func (c *Cluster) HasTaken(s Step) (bool, error) {
 // rotatesAll reports whether the file's rotation covers all secrets and the CA, as after the step Begin.
 // A rotation that was set up by hand may cover only some of them.
 func (c *Cluster) rotatesAll() bool {
-	for _, name := range []string{access.RWVariable, access.ROVariable} {
+	for _, name := range []string{secretenv.RWVariable, secretenv.ROVariable} {
 		if c.secrets[name] != "" && c.secrets[name+"_OLD"] == "" {
 			return false
 		}
@@ -100,7 +101,7 @@ func (c *Cluster) Rotate() (string, error) {
 	text := strings.TrimSpace(finishedLine.ReplaceAllString(pemBlock.ReplaceAllString(c.text, ""), ""))
 	switch c.NextStep() {
 	case Begin:
-		for _, name := range []string{access.RWVariable, access.ROVariable} {
+		for _, name := range []string{secretenv.RWVariable, secretenv.ROVariable} {
 			if c.secrets[name] != "" {
 				set[name], set[name+"_OLD"] = rand.Text(), c.secrets[name]
 			}
@@ -120,10 +121,10 @@ func (c *Cluster) Rotate() (string, error) {
 		}
 	case Finish:
 		text += "\n" + finishedPrefix + time.Now().UTC().Format(time.RFC3339)
-		set[access.OldRWVariable], set[access.OldROVariable] = "", ""
-		if now := c.secrets[access.MetricsVariable]; now != "" {
-			nodes := access.Config{RW: c.secrets[access.RWVariable], OldRW: c.secrets[access.OldRWVariable], Metrics: now}
-			set[access.MetricsVariable] = cmp.Or(nodes.NextMetrics(), rand.Text())
+		set[secretenv.OldRWVariable], set[secretenv.OldROVariable] = "", ""
+		if now := c.secrets[secretenv.MetricsVariable]; now != "" {
+			nodes := access.Config{RW: c.secrets[secretenv.RWVariable], OldRW: c.secrets[secretenv.OldRWVariable], Metrics: now}
+			set[secretenv.MetricsVariable] = cmp.Or(nodes.NextMetrics(), rand.Text())
 		}
 		if c.tls == tlsIssued {
 			next = authorities{cas: c.cas[c.signer():], keys: []string{c.signingKey()}}
@@ -160,7 +161,7 @@ var errOtherCAs = errors.New("does not use the CAs as the cluster file specifies
 // CheckBackup returns an error unless a backup runs with this cluster file's credentials. report is zero
 // if the backup has reported no rotation state.
 func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
-	want, r := ctl.NewBackupRotation(c.secrets[access.RWVariable], c.cas), c.rotation()
+	want, r := ctl.NewBackupRotation(c.secrets[secretenv.RWVariable], c.cas), c.rotation()
 	switch {
 	case r != proto.Rotation{} && report == ctl.BackupRotation{}:
 		return errors.New("has not taken the cluster file's rotation step, or is too old to report it: join its machine, " +

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
-	"github.com/ha/doozer/proto/access"
 )
 
 // values are settings or variables, by their names.
@@ -59,9 +59,9 @@ func (v values) isOn(name string) bool {
 // read-write secret, openReads without a read-only secret, and otherwise "".
 func (v values) openness() string {
 	switch {
-	case v[access.RWVariable] == "":
+	case v[secretenv.RWVariable] == "":
 		return openAll
-	case v[access.ROVariable] == "":
+	case v[secretenv.ROVariable] == "":
 		return openReads
 	}
 	return ""

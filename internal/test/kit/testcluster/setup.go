@@ -17,7 +17,7 @@ import (
 
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -210,7 +210,7 @@ func (c *Cluster) installWithoutTLS() (secret string, err error) {
 	var secrets []string
 	if c.cfg.Security != Open {
 		secret = rand.Text()
-		secrets = []string{access.RWVariable + "=" + secret, access.ROVariable + "=" + rand.Text()}
+		secrets = []string{secretenv.RWVariable + "=" + secret, secretenv.ROVariable + "=" + rand.Text()}
 	}
 	for _, m := range c.Machines {
 		m.Env = slices.Concat(secrets, m.Env)

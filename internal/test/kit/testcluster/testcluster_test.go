@@ -14,7 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/test/kit/testenv"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // programPackages returns the packages of the programs that the tests start.
@@ -44,7 +44,7 @@ func start(t *testing.T, cmd *exec.Cmd) *Process {
 // startNode starts a doozerd with a secret.
 func startNode(t *testing.T, flags ...string) (*Node, error) {
 	cmd := exec.Command("doozerd", append([]string{"-w", "false"}, flags...)...)
-	cmd.Env = append(cmd.Environ(), access.RWVariable+"=old", access.RWVariable+"=secret")
+	cmd.Env = append(cmd.Environ(), secretenv.RWVariable+"=old", secretenv.RWVariable+"=secret")
 	return start(t, cmd).AwaitNode(limited(t))
 }
 

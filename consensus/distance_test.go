@@ -92,14 +92,14 @@ func TestFollowersAvoidOutlyingMembers(t *testing.T) {
 	assert.NotEqual(t, "c", f.forwardTarget().id)
 }
 
-// TestRemoteMemberThatNominatesDoesNotLeap: released followers forward to any member.
+// TestRemoteMemberThatNominatesDoesNotLeap: a node can forward to any member.
 func TestRemoteMemberThatNominatesDoesNotLeap(t *testing.T) {
 	c, pass := newRegions(t)
 	m := c.ms["c"]
 	assert.T(t, m.chooseNominator() != m.self)
 	forward := func(from, to int64) {
 		for num := from; num < to; num++ {
-			m.Step(c.now, "a", []Message{{Kind: Forward, Num: num, Value: []byte{1}}})
+			m.Step(c.now, "a", []Message{{Kind: Forward, Num: num, Round: 1, Value: []byte{1}}})
 			pass(20 * time.Millisecond)
 		}
 	}

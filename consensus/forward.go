@@ -143,9 +143,8 @@ func (m *Machine) refuseQueued(x *node) {
 }
 
 // overtakes reports whether a forwarded mutation left its sender before the refusal of the given number
-// arrived there. If it was accepted, it would enter the log before the refused one. Nodes of older
-// releases do not say which refusals they have received, so the result is false for them.
-func (msg *Message) overtakes(refusal int64) bool { return msg.Round > 0 && msg.Round <= refusal }
+// arrived there. If it was accepted, it would enter the log before the refused one.
+func (msg *Message) overtakes(refusal int64) bool { return msg.Round <= refusal }
 
 // refuseForward refuses p, which another node forwarded and this one did not nominate.
 func (m *Machine) refuseForward(p *proposal) {

@@ -112,7 +112,7 @@ func TestWritesOfMembersAreNotPassedToBridge(t *testing.T) {
 		sent[msg.Kind]++
 		return isCut(from, to, msg)
 	}
-	d.Step(c.now, "e", []Message{{Kind: Forward, Num: 1, Value: []byte("e-1")}})
+	d.Step(c.now, "e", []Message{{Kind: Forward, Num: 1, Round: 1, Value: []byte("e-1")}})
 	c.run()
 	assert.Equal(t, []int{0, 1}, []int{sent[Forward], sent[ForwardRefused]})
 }

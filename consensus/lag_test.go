@@ -199,20 +199,6 @@ func TestRoundsResumeWhenMemberHasCaughtUp(t *testing.T) {
 	c.mustEnd("a", 1<<20, OK)
 }
 
-// The first release answers a heartbeat only when it grants a read lease.
-func TestMemberThatAnswersNoHeartbeatsIsNotLagging(t *testing.T) {
-	c := newCluster(t, 64, "a", "b", "c")
-	c.drop = func(_, to ID, msg *Message) bool { return to == "a" && msg.Kind == Grant }
-	a := c.ms["a"]
-	a.LinkUp(c.now, "b")
-	a.LinkUp(c.now, "c")
-	c.pass(10 * time.Second)
-	c.propose("a", 1)
-	c.pass(DefaultFill)
-	c.mustEnd("a", 1, OK)
-	assert.T(t, a.byID["b"].HasReceived(c.now), "lost messages would never be repeated")
-}
-
 func TestLaggingMemberLeavesDeafSource(t *testing.T) {
 	c := newStarved(t, Config{Alpha: 8192})
 	c.write(3 * time.Second)

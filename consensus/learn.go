@@ -105,7 +105,7 @@ func (m *Machine) announceChosen() {
 			learn.Flag = learn.Lo < s
 		}
 		for place, x := range c.nodes {
-			if !learn.Flag && x.learnsByVote && in.coord.isClearTo(c, place) {
+			if !learn.Flag && in.coord.isClearTo(c, place) {
 				m.sendLater(x, learn)
 			} else {
 				m.send(x, learn)

@@ -275,9 +275,8 @@ func (m *Machine) LinkUp(now int64, id ID) {
 	if x == m.self {
 		return
 	}
-	x.vouched, x.learnsByVote, x.told, x.sub = false, false, 0, subscription{}
+	x.vouched, x.told, x.sub = false, 0, subscription{}
 	x.retired = false
-	x.SetAnswersRarely(true) // assume an old release until the driver calls LearnsByVote
 	x.SetLinked(true)
 	m.resetRepeatCounts()
 	m.sendDueBeats()
@@ -308,15 +307,6 @@ func (m *Machine) LinkDown(now int64, id ID) {
 func (m *Machine) Vouch(id ID, known bool) {
 	if x := m.byID[id]; x != nil {
 		x.vouched = known
-	}
-}
-
-// LearnsByVote says that the linked node id runs a release that can learn a value from its own vote, so
-// LEARN messages to it may be delayed. Such a release also answers each heartbeat.
-func (m *Machine) LearnsByVote(id ID) {
-	if x := m.byID[id]; x != nil {
-		x.learnsByVote = true
-		x.SetAnswersRarely(false)
 	}
 }
 

@@ -83,7 +83,6 @@ func newClusterWith(t testing.TB, cfg Config, ids ...ID) *cluster {
 	for _, a := range ids {
 		for _, b := range ids {
 			c.ms[a].LinkUp(c.now, b)
-			c.ms[a].LearnsByVote(b)
 		}
 	}
 	c.pass(2 * DefaultFill)

@@ -45,7 +45,7 @@ const (
 	Follow
 	// Behind says that the receiver needs a snapshot, because the sender no longer stores the entries up
 	// to Lo, or they would take too long to send. Num is the number of bytes that the sender has applied
-	// recently. Older releases send 0.
+	// recently.
 	Behind
 	// Beat is the heartbeat. Lo is the sender's applied seqn, and Hi the highest seqn that it knows to be
 	// in use. Flag means that Hi is beyond its window. IDs are the members that it hears. Num is the time
@@ -58,8 +58,7 @@ const (
 	// nominated or learned a mutation.
 	Seen
 	// Forward asks a member to nominate the mutation in Value. Num is a new number for each Forward.
-	// Round is 1 more than the highest Num that the sender knows the receiver to have refused. Older
-	// releases send Round 0.
+	// Round is 1 more than the highest Num that the sender knows the receiver to have refused.
 	Forward
 	// ForwardApplied answers the Forward with the same Num: the mutation was applied at the seqn Lo, and
 	// Round is its result code.
@@ -73,13 +72,6 @@ const (
 	Grant
 
 	lastKind = Grant
-)
-
-// The earlier names of Forward, ForwardApplied and ForwardRefused.
-const (
-	Pass    = Forward
-	Passed  = ForwardApplied
-	Refused = ForwardRefused
 )
 
 // maxIDs limits the ids in a message.

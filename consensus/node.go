@@ -21,8 +21,6 @@ type node struct {
 	urgent  bool      // out has messages that cannot wait: see sendLater
 	spare   []Message // the messages that Take last handed to the driver, which may use them until the next Take
 
-	learnsByVote bool // the peer's release can learn a value from its own vote, so LEARN may be delayed
-
 	wasLagging  bool  // the peer was lagging at this node's last heartbeat
 	nominatedAt int64 // when the peer's last NOMINATE of a mutation in round 1 arrived
 	arrivingAt  int64 // when a part of a long, incomplete message last arrived from the peer

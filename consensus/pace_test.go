@@ -225,16 +225,6 @@ func TestRefusalsCoverWhatIsOnItsWay(t *testing.T) {
 	}
 }
 
-// TestAcceptsForwardsOfReleasedNodes: released nodes do not say which refusals arrived. A member
-// that refused one of their mutations accepts the next ones.
-func TestAcceptsForwardsOfReleasedNodes(t *testing.T) {
-	c := newCluster(t, 64, "a", "b", "c")
-	m := c.ms["a"]
-	m.byID["b"].refusalSent = 7
-	m.Step(c.now, "b", []Message{{Kind: Forward, Num: 8, Value: []byte{1}}})
-	assert.Equal(t, int64(7), m.byID["b"].refusalSent)
-}
-
 // TestExpiredForwardRefusesLaterOnes: a member that lets a forwarded mutation expire refuses the
 // later ones of the same sender, which may forward the first one again.
 func TestExpiredForwardRefusesLaterOnes(t *testing.T) {

@@ -47,9 +47,9 @@ const ClockError = 0.1
 //
 // The argument needs no particular L, and no agreement on it. Each grant carries its own L, h
 // counts no more than that, and g never shortens a hold (TestReadLeaseOutlastsAShorterOne). So L
-// may follow the measured RTT between the two, may change with each grant, and may be shorter at a
-// node of an older release. A wrong measurement costs only time, and so does an omitted heartbeat: a
-// read lease that is not renewed just ends.
+// may follow the measured RTT between the two, may change with each grant, and may differ between nodes.
+// A wrong measurement costs only time, and so does an omitted heartbeat: a read lease that is not renewed
+// just ends.
 //
 // Only a recovery needs a limit of L, since the recovered cluster knows no holds. It waits until h
 // has stopped reading, and h applies the limit itself, whatever g says: see MaxDefaultLease. This
@@ -141,8 +141,9 @@ func (m *Machine) onReadLeaseRequest(x *node, at int64) {
 }
 
 // The limits of a read lease that is longer than Config.ReadLease because members are far apart. A
-// recovery has to wait until a silent member has stopped reading. Nodes of existing releases wait for
-// 500 ms, and for longer only if they prefer reads. So neither limit may grow.
+// recovery has to wait until a silent member has stopped reading. Nodes wait for 500 ms, and for longer
+// only if they prefer reads. The node that recovers can run the previous release, so neither limit may
+// grow.
 const (
 	MaxDefaultLease = 400 * time.Millisecond // enough for an RTT of 320 ms
 	MaxDistantLease = 600 * time.Millisecond // the limit if Config.PreferReads is set

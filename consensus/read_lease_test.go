@@ -135,7 +135,7 @@ func TestReadLeaseOutlastsAShorterOne(t *testing.T) {
 }
 
 // TestReadLeasesEndBeforeARecovery: however high the RTT is, and whatever a grantor says, a member
-// counts a read lease for no longer than a released node waits before it recovers the cluster.
+// counts a read lease for no longer than a node waits before it recovers the cluster.
 func TestReadLeasesEndBeforeARecovery(t *testing.T) {
 	for preferReads, waits := range map[bool]time.Duration{false: 500 * time.Millisecond, true: 750 * time.Millisecond} {
 		c, _ := newRegions(t)

@@ -14,7 +14,7 @@ import "slices"
 //
 // Nodes do not agree on a rest, and no message mentions it. A heartbeat ends the receiver's rest, and
 // its next heartbeats are due as if there had been none. So all nodes keep the pace of the most
-// impatient one: one that reads, misses an answer, or is of a release that never rests.
+// impatient one: one that reads, misses an answer, or may not rest (see AllowRest).
 //
 // Safety does not depend on this file. Read leases and timeouts use the real clock.
 

@@ -14,7 +14,6 @@ package consensus
 //     is the holder rule, by the same function as for a coordinator.
 //
 // The owner's vote is in its first NOMINATE. A shared vote is never repeated: LEARN follows in any case.
-// Nodes of older releases ignore a shared vote, since it names no seqn that they coordinate.
 
 // countFirstVotes counts the owner's vote and this node's own in round 1 of s, and learns the mutation
 // if they suffice. A distant member also shares its vote while the load is low. This node has just voted

@@ -19,10 +19,6 @@ func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits 
 // journal.
 func (k *link) tellsSeen() bool { return k.version >= handshake.VersionRest }
 
-// learnsByVote reports whether the node at the other end can conclude from its own vote that a value is
-// chosen: see consensus.Machine.LearnsByVote.
-func (k *link) learnsByVote() bool { return k.version >= handshake.VersionAwaits }
-
 // mayChangeRegistration reports whether changes of these paths may complete or end the registration
 // of a node, or name its journal. Older releases write and delete the files of a registration one by
 // one.

@@ -245,9 +245,6 @@ func (l *loop) linkUp(k *link) {
 	// The other node has missed the latest saved revision, and the next one may not come soon.
 	k.sendNews(l.now, wire.News{Saved: l.saved})
 	l.machine.LinkUp(l.now, k.id)
-	if k.learnsByVote() {
-		l.machine.LearnsByVote(k.id)
-	}
 	l.vouchFor(k.id)
 }
 

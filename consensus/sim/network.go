@@ -154,7 +154,6 @@ func (c *Cluster) linkUp(from, to, conn int) {
 	c.addInput(n, input{other: func(now int64) {
 		c.tracef("%s link up: %s", n.id, x.id)
 		n.m.LinkUp(now, x.id)
-		n.m.LearnsByVote(x.id)
 		c.vouchForLinks(n)
 	}})
 }

@@ -68,7 +68,7 @@ func TestRestSavesHeartbeats(t *testing.T) {
 	}
 }
 
-// A node that never rests, as one of an older release, gets all heartbeats in time.
+// A node that never rests gets all heartbeats in time.
 func TestRestKeepsPaceWithOthers(t *testing.T) {
 	awake := packetsWithin(t, atRest(3, 1, false), 3000*ms)
 	for i := range 4 {

@@ -84,9 +84,8 @@ type Peer struct {
 	gaps peak // the longest recent gap between the peer's messages
 	// answeredTo is when this node sent the latest heartbeat that the peer has answered. Before the first
 	// answer, it is when the link came up.
-	answeredTo    int64
-	answersRarely bool // the peer may run an old release that does not answer every heartbeat
-	trips         roundTrips
+	answeredTo int64
+	trips      roundTrips
 	// distance is the peer's base RTT, capped by maxBaseRTT. It does not rise while the peer's pace is
 	// Slow, because such a rise comes from queueing.
 	distance int64

@@ -49,15 +49,11 @@ func (p *Peer) QueueGrowth() int64 {
 	return p.queueTime() - p.trips.Base
 }
 
-// SetAnswersRarely says whether p may run Doozer's first release, which answers a heartbeat only when it
-// grants a read lease. Missing answers are then no evidence of queueing.
-func (p *Peer) SetAnswersRarely(rarely bool) { p.answersRarely = rarely }
-
 // queueTime returns a lower bound on how long a message to p and its answer currently take. It returns 0
 // for a deaf member, whose answers are missing because of a broken link rather than a queue, and which
 // may have a quorum without this node.
 func (p *Peer) queueTime() int64 {
-	if p.answersRarely || p.isDeaf() {
+	if p.isDeaf() {
 		return 0
 	}
 	return p.unansweredFor()
@@ -67,7 +63,7 @@ func (p *Peer) queueTime() int64 {
 // because p has answered a later heartbeat. It also returns true if p is not expected to answer each
 // heartbeat.
 func (p *Peer) HasReceived(sentAt int64) bool {
-	return p.answeredTo > sentAt || p.answersRarely || !p.isMember() || !p.d.self.isMember()
+	return p.answeredTo > sentAt || !p.isMember() || !p.d.self.isMember()
 }
 
 // AppliedBefore returns approximately the last seqn that this node had applied at time t.

@@ -15,8 +15,7 @@ type Report struct {
 	Troubles
 }
 
-// Troubles is the part of a Report that is usually empty. Releases up to 1.3.0 neither send nor
-// read it.
+// Troubles is the part of a Report that is usually empty.
 type Troubles struct {
 	Deaf       []byte   // the indexes in Hears of the members that do not hear the sender
 	LateSyncs  int64    // the total time by which the sender's journal syncs have exceeded Config.Fill
@@ -80,8 +79,7 @@ func (p *Peer) SetReport(r Report) {
 // OutsideWindow.
 func (d *Detector) OwnReport() Report { return d.own }
 
-// composeReport builds the report for this node's heartbeats. It gives a sick member the pace Slow,
-// which nodes of earlier releases understand.
+// composeReport builds the report for this node's heartbeats. It gives a sick member the pace Slow.
 func (d *Detector) composeReport() {
 	d.own = Report{Hears: d.heardIDs, Troubles: Troubles{LateSyncs: d.lateSyncs, Complaints: d.listComplaints()}}
 	for i, p := range d.heard {

@@ -102,7 +102,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 		if concernsMembers(a.paths) {
 			a.applyBatch(e.Seqn)
 			a.updateMembers(e.Seqn)
-			if mayChangeRegistration(a.paths) {
+			if mentions(a.paths, "/"+ctl.Journal) {
 				a.durable.UpdateNodes()
 			}
 		}

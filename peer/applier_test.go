@@ -94,8 +94,7 @@ func TestApplierModel(t *testing.T) {
 	}
 }
 
-// Older releases write and delete the files of a node one by one. The reports of a node count
-// exactly while the tree names its journal.
+// The reports of a node count exactly while the tree names its journal.
 func TestReportsFollowTheJournalOfANode(t *testing.T) {
 	st := newStore(t, 0)
 	a := applier{st: st, durable: durable.New(st, recovery.DurableNow)}
@@ -105,12 +104,10 @@ func TestReportsFollowTheJournalOfANode(t *testing.T) {
 	}
 
 	apply(mustSet(t, ctl.Journals, "J"))
-	apply(mustSet(t, ctl.NodeFile("A", ctl.Hostname), "a"))
 	apply(mustSet(t, ctl.NodeFile("A", ctl.Journal), "J"))
 	a.durable.NoteSaved("A", 3)
 	assert.Equal(t, int64(3), a.durable.Rev())
 
-	apply(mustDel(t, ctl.NodeFile("A", ctl.Hostname)))
 	apply(mustDel(t, ctl.NodeFile("A", ctl.Journal)))
 	a.durable.NoteSaved("A", 5)
 	assert.T(t, a.durable.Rev() < 5, a.durable.Rev())

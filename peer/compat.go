@@ -19,13 +19,6 @@ func (k *link) asksForNews() bool { return k.version >= handshake.VersionAwaits 
 // journal.
 func (k *link) tellsSeen() bool { return k.version >= handshake.VersionRest }
 
-// mayChangeRegistration reports whether changes of these paths may complete or end the registration
-// of a node, or name its journal. Older releases write and delete the files of a registration one by
-// one.
-func mayChangeRegistration(paths []byte) bool {
-	return mentions(paths, "/"+ctl.Hostname) || mentions(paths, "/"+ctl.Journal)
-}
-
 // isOldLock reports whether a step takes a lock as clients did in 2011.
 func isOldLock(v store.View, s *store.Step) bool {
 	if !strings.HasPrefix(s.Path, store.OldLockDir+"/") {

@@ -18,7 +18,6 @@ import (
 	"github.com/ha/doozer/peer/internal/recoveryreport"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -251,27 +250,13 @@ func (n *node) giveUp(why error) { n.life.fail(fmt.Errorf("%w: %w", errGivenUp, 
 // noteSaved notes that the journal next to this node is on disk up to revision rev. The next turn of the
 // loop tells the other nodes, because clients may wait for rev at any of them; the caller has to start
 // that turn, for instance by Hurry. The program that writes the journal also writes rev to the tree, but
-// less often. While writes wait for the report in the tree, this node writes it at once.
+// less often.
 func (n *node) noteSaved(rev int64, cluster string) {
 	if recovery.ClusterOf(n.st.View()) != cluster {
 		return // The report is about another cluster, which the journal is about to leave.
 	}
 	n.durable.NoteSaved(n.me.ID, rev)
 	n.inbox.addSaved(rev)
-	if !n.durable.NeedsTree() {
-		return
-	}
-
-	path := ctl.Saved + "/" + n.me.Journal
-	before, _ := n.st.View().Get(path)
-	room := ctl.ParseSavedReport(string(before)).Room
-	text := ctl.SavedReport{Rev: rev, Cluster: cluster, Format: store.Format, Room: room}.Bytes()
-	report := []store.Step{{Kind: store.Set, Path: path, Value: text, Rev: store.Clobber}}
-	n.wall.AddTime(n.st.View(), report)
-	if m, err := store.EncodeStep(&report[0]); err == nil {
-		// The result is ignored, since the journal's own report follows soon.
-		n.Propose([]server.Proposal{{Mutation: m, To: newWaiter(), IsOwn: true}})
-	}
 }
 
 // hasEnded reports whether a member has certainly ended: it was stopped, or another node has its

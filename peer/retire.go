@@ -15,13 +15,7 @@ func (n *node) Retire(ctx context.Context) time.Duration {
 }
 
 // Abstain ends this node's votes for writes, and returns the highest revision that it has voted for.
-// While a node of an older release is registered, writes become durable only through the journals'
-// reports in the tree, which need votes too. In that case the node continues to vote, and returns the
-// revision that it has applied.
 func (n *node) Abstain(ctx context.Context) (lastVote int64) {
-	if n.durable.NeedsTree() {
-		return n.st.View().Applied()
-	}
 	lastVote, _ = askLoop(ctx, n, func(l *loop) int64 { return l.machine.Abstain() })
 	return lastVote
 }

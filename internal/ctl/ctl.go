@@ -230,7 +230,8 @@ const (
 	// change is on disk.
 	Locks = "locks"
 	// Reads is NewestReads if, in the durable mode, the node's reads wait until the newest state is on
-	// disk, instead of showing an older state.
+	// disk, instead of showing an older state. Every node writes it, because nodes of release 1.10.0 answer
+	// writes later while a registered node lacks it.
 	Reads = "reads"
 )
 

@@ -36,8 +36,6 @@ var ErrNoState = errors.New("timed out waiting for a durable state of the tree t
 // the store of its node. It shows that newest state, and waits until all changes of the files that it
 // shows are durable: see NeededFor. So it never shows an older state than an earlier read did.
 //
-// While a node of an older release is registered, another rule applies: see compat.go.
-//
 // A change of the journal groups may lower the revision that the present reports prove. But Update is
 // called after each change of a file below ctl.Recovery, and keeps the highest result. So all nodes that
 // have applied the same revision agree on it, except for a node that began later. That node shows no
@@ -65,7 +63,6 @@ type Tracker struct {
 	rev       atomic.Int64 // rev is the durable revision according to the journals' reports in the tree. It never falls.
 	isOn      atomic.Bool  // the cluster has journals
 	byDefault atomic.Bool  // the cluster is in the durable mode
-	treeOnly  atomic.Bool  // a node of an older release is registered: see NeedsTree
 	settled   atomic.Int64 // all changes up to this revision are durable, except for status files
 	since     atomic.Int64 // the revision at which the durable mode began
 	// ends is the revision of the write that turns the durable mode off, or 0. The mode ends when that
@@ -89,7 +86,6 @@ func New(st *store.Store, ruleOf func(store.View) Rule) *Tracker {
 	t := &Tracker{WriteLimit: defaultWriteLimit, ReadLimit: defaultReadLimit,
 		store: st, ruleOf: ruleOf, first: st.View().Rev()}
 	t.Update()
-	t.UpdateNodes()
 	return t
 }
 
@@ -141,15 +137,13 @@ func (t *Tracker) updateMode(v store.View) bool {
 	return t.rev.Load() < t.ends
 }
 
-// UpdateNodes reads the releases and the journals of the registered nodes. The goroutine that applies
-// changes to the store has to call it after each change of a node's registration, as it calls Update.
+// UpdateNodes reads the journals of the registered nodes. The goroutine that applies changes to the store
+// has to call it after each change of a node's entry ctl.Journal, as it calls Update.
 func (t *Tracker) UpdateNodes() {
 	if t == nil {
 		return
 	}
-	v := t.store.View()
-	t.treeOnly.Store(hasOlderNodes(v))
-	t.reports.setRule(t.ruleOf(v)) // reports may have come from a node that is registered only now
+	t.reports.setRule(t.ruleOf(t.store.View())) // reports may have come from a node that is registered only now
 	t.wakeWaiters()
 }
 
@@ -175,13 +169,7 @@ func (t *Tracker) ByDefault() bool { return t != nil && t.byDefault.Load() }
 
 // Rev returns the durable revision. A durable write is answered when Rev has reached the revision
 // of the write.
-func (t *Tracker) Rev() int64 {
-	rev := t.rev.Load()
-	if t.NeedsTree() {
-		return rev
-	}
-	return max(rev, t.reports.durable.Load())
-}
+func (t *Tracker) Rev() int64 { return max(t.rev.Load(), t.reports.durable.Load()) }
 
 // NeededRev returns the revision that has to be durable before the client of a write may learn its
 // result. rev is the write's own revision. If the write failed, or changed nothing, its client

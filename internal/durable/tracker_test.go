@@ -202,28 +202,13 @@ func TestNoteSaved(t *testing.T) {
 	})
 }
 
-// In the durable mode, reports outside of the tree count unless a node of an older release is
-// registered, which would not wait for them.
+// Reports outside of the tree count in both modes.
 func TestNoteSavedByDefault(t *testing.T) {
 	c := newCluster(t, store.Config{})
 	c.set(ctl.Journals, "J")
 	c.NoteSaved("node of J", 100)
 	c.set(ctl.Durable, "true")
 	assert.Equal(t, int64(100), c.Rev())
-
-	c.set(ctl.NodeFile("N1", ctl.Hostname), "n1")
-	c.UpdateNodes()
-	assert.T(t, c.NeedsTree())
-	assert.Equal(t, int64(0), c.Rev())
-	c.save(7)
-	assert.Equal(t, int64(7), c.Rev())
-	c.set(ctl.NodeFile("N1", ctl.Reads), ctl.NewestReads)
-	c.UpdateNodes()
-	assert.Equal(t, int64(100), c.Rev())
-
-	c.set(ctl.NodeFile("N2", ctl.Hostname), "n2")
-	c.UpdateNodes()
-	assert.Equal(t, int64(7), c.Rev())
 	c.set(ctl.Durable, "false")
 	assert.Equal(t, int64(100), c.Rev())
 }

@@ -3,8 +3,6 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/peer/internal/wire"
 )
@@ -25,19 +23,12 @@ func (l *loop) keepTime() {
 	if len(configs) == 0 {
 		return
 	}
-	var members []clock.Member
-	for _, id := range configs[len(configs)-1].Members {
-		m := clock.Member{ID: id}
-		switch k := l.linkTo(id); {
-		case k == nil:
-		case !k.tellsClock:
-			pulse, _ := l.st.View().File(ctl.NodeFile(id, ctl.Applied))
-			m.Old, m.Pulse = true, origin.TimeOf(pulse.Fields)
-		case l.now >= k.askClockAt:
+	members := configs[len(configs)-1].Members
+	for _, id := range members {
+		if k := l.linkTo(id); k != nil && l.now >= k.askClockAt {
 			k.askClockAt = l.now + int64(clock.AskEvery)
 			k.sendNews(l.now, wire.News{Clocks: wire.Clocks{Asks: l.me.Clock.Elapsed()}})
 		}
-		members = append(members, m)
 	}
 	l.me.Clock.Update(members)
 	l.logWrongClock()

@@ -32,7 +32,7 @@ func (n *node) requestSavedReports() {
 	n.feed.Rouse(awaitsFor)
 	n.inbox.call(func(l *loop) {
 		for k := range l.allLinks {
-			k.sendNews(l.now, wire.News{Awaits: k.asksForNews()})
+			k.sendNews(l.now, wire.News{Awaits: true})
 		}
 	})
 }
@@ -55,18 +55,12 @@ func (l *loop) rouseJournals() {
 	if l.durable.TakeSeen() {
 		l.requestSavedReports()
 	}
-	for k := range l.allLinks {
-		if !k.tellsSeen() {
-			l.feed.Rouse(awaitsFor)
-			return
-		}
-	}
 }
 
 // sendSaved sends the journal's saved revision to the other node at once if that node may be waiting for
-// it, or is too old to say whether it waits.
+// it.
 func (l *loop) sendSaved(k *link) {
-	if !k.asksForNews() || l.machine.WaitsForNews(k.id, l.now < k.awaits) {
+	if l.machine.WaitsForNews(k.id, l.now < k.awaits) {
 		k.sendNews(l.now, k.takeNews())
 	}
 }

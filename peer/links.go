@@ -22,14 +22,13 @@ const maxQueued = 16 << 20
 
 // link is the connection between this node and another one.
 type link struct {
-	id         string // the other node's id
-	addr       string // the address that the other node claims
-	dialed     bool   // This node has dialed the connection.
-	version    uint32 // the version of the peer protocol that both nodes speak
-	tellsClock bool   // The other node reports its clock, unlike older releases.
-	conn       *proto.Conn
-	roundTrip  time.Duration // the network's round-trip time when the link began
-	ended      error         // why the link's reader has ended
+	id        string // the other node's id
+	addr      string // the address that the other node claims
+	dialed    bool   // This node has dialed the connection.
+	version   uint32 // the version of the peer protocol that both nodes speak
+	conn      *proto.Conn
+	roundTrip time.Duration // the network's round-trip time when the link began
+	ended     error         // why the link's reader has ended
 
 	// Only the code that reads from the link uses these fields.
 	node *node
@@ -52,10 +51,7 @@ type link struct {
 
 // newLink returns the link to the node at addr that has sent a hello.
 func newLink(conn *proto.Conn, hello *proto.Hello, addr string, dialed bool) *link {
-	return &link{
-		id: hello.Id, addr: addr, dialed: dialed, conn: conn,
-		version: handshake.Version(hello), tellsClock: hello.Clock != 0,
-	}
+	return &link{id: hello.Id, addr: addr, dialed: dialed, conn: conn, version: handshake.Version(hello)}
 }
 
 // replaces reports whether k replaces old, another link to the same node. Both ends decide alike,

@@ -232,6 +232,15 @@ func createsEphemeral(v store.View, mutation []byte) bool {
 	})
 }
 
+// isOldLock reports whether a step takes a lock as clients did in 2011.
+func isOldLock(v store.View, s *store.Step) bool {
+	if !strings.HasPrefix(s.Path, store.OldLockDir+"/") {
+		return false
+	}
+	_, rev := v.Get(ctl.Sessions + "/" + string(s.Value))
+	return rev > 0
+}
+
 // releaseGrants passes on the parked writes as soon as the cluster grants locks. It refuses them
 // when the node begins to leave, so that their clients try another one.
 func (n *node) releaseGrants(context.Context) {

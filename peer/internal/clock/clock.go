@@ -32,20 +32,8 @@ const (
 
 // Answer is what a node says about its clocks, in nanoseconds since 1970.
 type Answer struct {
-	Wall int64 // the machine's wall clock; 0 from older releases
+	Wall int64 // the machine's wall clock; 0 from a program without a Clock
 	Time int64 // the cluster's time; 0 if the node does not know it yet
-}
-
-// Member is a member of the cluster, as this node sees it.
-type Member struct {
-	ID string
-
-	// Old says that the member has a link to this node, and runs an older release that does not report
-	// its clock.
-	Old bool
-	// Pulse is the time of the latest pulse of an old member, in nanoseconds since 1970; 0:
-	// unknown.
-	Pulse int64
 }
 
 // Clock is the time of a cluster at one node. Any goroutine may use it. A nil Clock records and reports
@@ -170,10 +158,10 @@ func (c *Clock) dropOldReadings() {
 	maps.DeleteFunc(c.readings, func(_ string, r reading) bool { return now-r.at > int64(maxAge) })
 }
 
-// Update sets the time to the median of the members' clocks. A node that has a tree calls it several
-// times a second. Without the answers of a majority the time keeps running without correction, since the
-// remaining clocks may be the wrong ones.
-func (c *Clock) Update(members []Member) {
+// Update sets the time to the median of the clocks of the members with these ids. A node that has a tree
+// calls it several times a second. Without the answers of a majority the time keeps running without
+// correction, since the remaining clocks may be the wrong ones.
+func (c *Clock) Update(members []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.hasTree, c.isKnown = true, true
@@ -182,26 +170,14 @@ func (c *Clock) Update(members []Member) {
 	own, present := c.readOwn(), c.zero.Load()
 	own.time = present
 	var clocks []reading
-	var old int
-	var hint int64
-	for _, m := range members {
-		switch r, ok := c.readings[m.ID]; {
-		case m.ID == c.self:
+	for _, id := range members {
+		if id == c.self {
 			clocks = append(clocks, own)
-		case ok:
+		} else if r, ok := c.readings[id]; ok {
 			clocks = append(clocks, r)
-		case m.Old:
-			if old++; m.Pulse != 0 {
-				hint = m.Pulse - c.Elapsed()
-			}
 		}
 	}
-
-	switch {
-	case len(clocks)+old <= len(members)/2:
-	case len(clocks) == 0: // this node is a follower, and no member reports its clock
-		c.zero.Store(own.nearestTo(present))
-	default:
-		c.zero.Store(middleNear(clocks, cmp.Or(hint, firstTime(clocks), present)).timeFor(own, present))
+	if len(clocks) > len(members)/2 {
+		c.zero.Store(middleNear(clocks, cmp.Or(firstTime(clocks), present)).timeFor(own, present))
 	}
 }

@@ -32,15 +32,15 @@ func (n *node) expectError(t *testing.T, want time.Duration) {
 	assert.Equalf(t, want, time.Until(n.Time()), "the error of the time at %s", n.self)
 }
 
-func membersOf(nodes ...*node) (members []Member) {
+func membersOf(nodes ...*node) (members []string) {
 	for _, n := range nodes {
-		members = append(members, Member{ID: n.self})
+		members = append(members, n.self)
 	}
 	return members
 }
 
 // compare lets some nodes ask each other and update, twice.
-func compare(members []Member, nodes ...*node) {
+func compare(members []string, nodes ...*node) {
 	for range 2 {
 		time.Sleep(AskEvery)
 		for _, n := range nodes {
@@ -131,23 +131,6 @@ func TestSlowNetwork(t *testing.T) {
 			a.expectError(t, 0)
 			assert.T(t, time.Until(c.Time()).Abs() <= time.Second, delay, c.Time())
 		}
-	})
-}
-
-// The pulse of a member of an older release decides between two clocks. Among such members alone, a
-// node follows its own clock.
-func TestOldMembers(t *testing.T) {
-	withWrongClock(t, func(t *testing.T, wrong time.Duration) {
-		a, b := newNode("a", wrong), newNode("b", 0)
-		old := Member{ID: "c", Old: true, Pulse: time.Now().UnixNano()}
-		compare(append(membersOf(a, b), old), a, b)
-		a.expectError(t, 0)
-		b.expectError(t, 0)
-
-		follower := newNode("f", wrong)
-		follower.ahead = 0
-		follower.Update([]Member{old})
-		follower.expectError(t, 0)
 	})
 }
 

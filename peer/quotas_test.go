@@ -184,7 +184,7 @@ func TestSmallestMemberBoundsTheTree(t *testing.T) {
 
 // Of the members that lack memory, only a minority leaves its clients to the others.
 func TestMembersCompareTheirMemory(t *testing.T) {
-	const unknown = 0 // A node of an older release announces no room.
+	const unknown = 0 // The node cannot measure its memory, and announces no room.
 	for _, c := range []struct {
 		rooms       []int64
 		hasOwnLimit bool
@@ -254,7 +254,7 @@ func TestRejoiningNodeKeepsRaisedLimit(t *testing.T) {
 }
 
 // Concurrent writers have taken the tree beyond its limit. A node with the same memory then joins members
-// that announce only their limit, as in an upgrade from release 1.8.0.
+// that announce only their limit.
 func TestOvershotTreeNeedsNoMoreMemory(t *testing.T) {
 	const limit = 1_000_000
 	for treeBytes, lacksMemory := range map[int]bool{limit * 103 / 100: false, limit * 3 / 2: true} {

@@ -51,8 +51,8 @@ func (n *node) addMemoryShortage(s *proto.Status) {
 	if s.Memory == nil {
 		return
 	}
-	// A default limit keeps the tree within the memory, so older members probably have more memory. An
-	// operator's own limit allows no such conclusion, and must not stop an upgrade.
+	// A default limit keeps the tree within the memory, so members with a higher limit probably have more
+	// memory. An operator's own limit allows no such conclusion, and must not stop an upgrade.
 	s.Memory.OthersHaveMore = registry.OthersHaveMoreRoom(n.st.View(), n.me.ID, n.cfg.TreeRoom, n.cfg.MaxBytesFits)
 	if s.Memory.Raised && s.Settings != nil {
 		s.Settings.Pending = append(s.Settings.Pending, "memory")

@@ -40,7 +40,7 @@ func (k *Keeper) Certificates() []proto.CertificateStatus {
 			continue
 		}
 		var chain []proto.CertificateStatus
-		if json.Unmarshal(text, &chain) == nil { // an older release reports none
+		if json.Unmarshal(text, &chain) == nil { // the entry is missing until the first pulse
 			all = append(all, chain...)
 		}
 	}

@@ -115,8 +115,7 @@ func (k *Keeper) forgetSpare(ctx context.Context, v store.View, id consensus.ID)
 
 // silentSpares returns the nodes that are not members and have no link to this node, with the highest
 // revision of their files. It also returns nodes that have a slot and are not registered, with the
-// revision of the slot. A node of an older release can end up like this after a pause, and cannot
-// register before its slot is free.
+// revision of the slot. A client can write the id of such a node into a slot.
 func silentSpares(c *Cluster) map[consensus.ID]int64 {
 	revs := make(map[consensus.ID]int64)
 	for id := range registry.Nodes(c.View) {

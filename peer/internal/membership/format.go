@@ -252,3 +252,23 @@ func checkFormatText(v store.View, text string) error {
 	}
 	return &formatFileError{wanted: now}
 }
+
+// isLowerFormat reports whether a client asks for a format below the tree's current one. A script that
+// raises the format does so if the members were faster.
+func isLowerFormat(v store.View, text string) bool {
+	now, next := ctl.FormatNumbers(text)
+	return now == next && 0 < now && now < v.Format()
+}
+
+// keepFormat changes each step that would lower ctl.Format so that it writes the current format instead.
+// It returns steps that check that the format has not changed meanwhile.
+func keepFormat(v store.View, steps []store.Step) (checks []store.Step) {
+	for i, s := range steps {
+		if s.Kind == store.Set && s.Path == ctl.Format && isLowerFormat(v, string(s.Value)) {
+			present, rev := v.Get(ctl.Format)
+			steps[i].Value = present
+			checks = append(checks, store.Step{Kind: store.Check, Path: ctl.Format, Rev: rev})
+		}
+	}
+	return checks
+}

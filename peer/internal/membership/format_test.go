@@ -61,7 +61,7 @@ func TestNextFormat(t *testing.T) {
 		{Kind: store.Set, Path: ctl.Format},
 	}))
 	assert.Equal(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Del, Path: below}}),
-		"an older release allowed such a file")
+		"a stored tree can have such a file")
 
 	put(ctl.Format, "0 next 1")
 	announced := at
@@ -88,7 +88,7 @@ func TestNextFormat(t *testing.T) {
 	assert.T(t, added && err == nil, err)
 	steps, err := store.DecodeSteps(guarded)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, "2", string(steps[0].Value), "scripts for an earlier release succeed, and change nothing")
+	assert.Equal(t, "2", string(steps[0].Value), "a late script succeeds, and changes nothing")
 	assert.Equal(t, store.Step{Kind: store.Check, Path: ctl.Format, Rev: at, Value: []byte{}}, steps[1])
 	assert.NotEqual(t, nil, checkFormatFile(st.View(), []store.Step{{Kind: store.Del, Path: ctl.Format}}))
 }

@@ -84,8 +84,7 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 
-	awaited, recheck := k.awaitedMember(k.Store.View())
-	again, err := k.keepGroups(ctx, old, awaited)
+	again, err := k.keepGroups(ctx, old)
 	if err != nil {
 		return 0, err
 	}
@@ -98,7 +97,7 @@ func (k *Keeper) keepPlaceByGroups(ctx context.Context) (time.Duration, error) {
 	if has && early == 0 {
 		k.markJoined() // even if the journal groups still have to change
 	}
-	return cmp.Or(early, recheck, again), nil
+	return cmp.Or(early, again), nil
 }
 
 // replaceByGroups returns a stopped predecessor (an earlier node with this node's journal or address)
@@ -124,10 +123,9 @@ func (k *Keeper) replaceByGroups(ctx context.Context) (consensus.ID, error) {
 }
 
 // keepGroups takes the next step about the journal groups. That includes taking a slot if the groups
-// allow it: a free slot, its predecessor's, or the slot of the member from awaitedMember. It returns
-// when to look again at the latest, or 0 for the next change.
-func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.ID) (again time.Duration, err error) {
-	old := cmp.Or(predecessor, awaited)
+// allow it: a free slot, or that of its predecessor old. It returns when to look again at the latest, or
+// 0 for the next change.
+func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.Duration, err error) {
 	next, c, err := k.nextStep(ctx, old)
 	if err != nil {
 		return 0, err
@@ -150,7 +148,7 @@ func (k *Keeper) keepGroups(ctx context.Context, predecessor, awaited consensus.
 			return groupsRetry, nil // poll quickly: clients are waiting, or the wait should be short
 		}
 		return groupsRecall, nil
-	case predecessor != "" && registry.HasSlot(c.View, predecessor): // no CatchUp: it may need this node's vote
+	case old != "" && registry.HasSlot(c.View, old): // no CatchUp: it may need this node's vote
 	case !registry.HasSlot(c.View, k.Me.ID): // catch up before taking or requesting a slot
 		if err := k.Node.CatchUp(ctx); err != nil {
 			return 0, err

@@ -467,8 +467,8 @@ func TestPausedMembersReturn(t *testing.T) {
 	}, "A", "B", "C")
 }
 
-// A node of an older release can have a slot without being registered, and cannot register then.
-// The slot becomes free, whether that node still runs or not.
+// A slot can name a node that is not registered. The slot becomes free, whether that node still runs or
+// not.
 func TestLostSlotHeals(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C", "A B C")
@@ -549,9 +549,9 @@ func TestGroupsShrinkWithSlots(t *testing.T) {
 	}, "A", "B", "C", "D", "E")
 }
 
-// A node of an older release frees its slot when it stops, and adds a smaller group for that. The
-// other members complete the change, and begin none.
-func TestChangesOfOlderNodes(t *testing.T) {
+// A stored tree can have a free slot and a smaller journal group, since members of early releases freed
+// their slots when they stopped. The members complete such a change, and begin none.
+func TestFreedSlotsAndSmallerGroups(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *keeperWorld) {
 		w.await("recovery turns on", "A B C D", "A B C D")
 		leave := func(journal string) {

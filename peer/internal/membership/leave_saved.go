@@ -53,8 +53,7 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 
 // sendClientsAway lets the Go clients of this node move at their turns, also those that write nothing. They
 // watch the entries ctl.Addr, and look for ctl.Leaving when their node's address is written. The value
-// stays the same: other programs parse it, and without it this node would not be a member. For clients
-// up to 1.1.0, the server translates this write: see leaveSignal in server/compat.go.
+// stays the same: other programs parse it, and without it this node would not be a member.
 func (k *Keeper) sendClientsAway(ctx context.Context) error {
 	return k.setOwnEntry(ctx, ctl.Addr, []byte(k.Me.Addr))
 }

@@ -128,10 +128,9 @@ type Keeper struct {
 	claimEnd atomic.Int64 // until when the node expects its predecessor's slot; 0: it does not
 
 	// Only the goroutine of keepMembership uses the following fields.
-	returned   bool // the search for predecessors to replace is finished
-	groups     groupsWatch
-	format     dueFormat
-	shortSince int64 // since when leaving members endanger the quorum, or 0: see awaitedMember
+	returned bool // the search for predecessors to replace is finished
+	groups   groupsWatch
+	format   dueFormat
 }
 
 // New returns a Keeper. It raises a default limit on the tree's size if the tree would have too little
@@ -225,7 +224,7 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 	}
 	again, err := k.reportWritable(ctx, registry.HasSlot(k.Store.View(), k.Me.ID))
 	if err == nil && again == 0 && k.Me.Journal != "" {
-		return k.keepGroups(ctx, "", "") // this may turn recovery on
+		return k.keepGroups(ctx, "") // this may turn recovery on
 	}
 	return again, err
 }

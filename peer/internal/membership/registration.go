@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
@@ -42,8 +43,8 @@ func (k *Keeper) isRegistered(v store.View) bool {
 	return true
 }
 
-// registerSelf writes this node's registration if v does not have it. An older release
-// writes and deletes the files one by one, so a part of them can be missing.
+// registerSelf writes this node's registration if v does not have it. The first tree of a cluster has
+// only a part of it.
 func (k *Keeper) registerSelf(ctx context.Context, v store.View) error {
 	if k.isRegistered(v) {
 		return nil
@@ -152,18 +153,36 @@ func ignoreRace(err error) error {
 }
 
 // The tree has to fit into the memory of each member. So each member announces its limit in the
-// tree, and all nodes refuse writes by the smallest one. Nodes of older releases announce none.
+// tree, and all nodes refuse writes by the smallest one.
 
 // updateLimit sets the limit of the tree to the smallest one of all members. This node announces
 // its own when it registers.
 func (k *Keeper) updateLimit() {
 	v := k.Store.View()
-	least, silent := registry.SmallestLimit(v, k.Me.ID)
-	if silent {
-		k.raiseLimitToFit() // members of older releases may write more than fits here
-	}
+	least, _ := registry.SmallestLimit(v, k.Me.ID)
 	if least == store.NoBound || slices.Contains(registry.Members(v), k.Me.ID) {
 		least = min(least, cmp.Or(k.MaxBytes, store.NoBound))
 	}
 	k.Store.SetMaxBytes(least)
+}
+
+// raiseLimitToFit raises a default limit that leaves the tree less room than an eighth of its size,
+// as a tree can that was stored without a limit, or by a machine with more memory. Otherwise the cluster
+// would refuse writes. The limit never rises above the cluster's last one, so it does not grow from
+// restart to restart. An earlier raised limit counts too, since the cluster's limit rises while its
+// smallest node is away.
+func (k *Keeper) raiseLimitToFit() {
+	v, used := k.Store.View(), k.Store.Sizes().Bytes
+	raised := used + used/8
+	if last, isCertain := registry.LastLimit(v); isCertain {
+		raised = min(raised, last, registry.RaisedLimit(v, used))
+	}
+	if !k.MaxBytesFits || raised <= k.MaxBytes {
+		return
+	}
+
+	k.MaxBytes = raised
+	k.Store.SetMaxBytes(raised)
+	k.Log.Warn("the tree needs more room than this node's memory has for it: give the machine more memory, or delete files",
+		"bytes", used, "fits", k.givenMaxBytes, "max_bytes", strconv.FormatInt(raised, 10))
 }

@@ -21,7 +21,7 @@ const maxTimingEntry = 64
 func (k *Keeper) ownTiming() string { return fmt.Sprintf("-fill %v -prefer %s", k.Fill, k.Prefer) }
 
 // DifferingTiming returns the entries ctl.Timing of the members by their addresses, or nil if they
-// agree. Releases up to 1.4.0 write none, and do not count.
+// agree. A member that has not registered itself has none, and does not count.
 func (k *Keeper) DifferingTiming() map[string]string {
 	v, all := k.Store.View(), make(map[string]string)
 	for _, id := range registry.Members(v) {

@@ -9,8 +9,8 @@ import (
 )
 
 // SmallestLimit returns the smallest limit of the tree that members other than self have announced,
-// or store.NoBound. silent reports whether one of these members has announced none, because it runs
-// an older release, or has not registered since a recovery.
+// or store.NoBound. silent reports whether one of these members has announced none, because it has not
+// registered since a recovery, or the tree was stored by a release without limits.
 func SmallestLimit(v store.View, self consensus.ID) (least int64, silent bool) {
 	least = store.NoBound
 	for _, id := range Members(v) {
@@ -50,8 +50,8 @@ const equalRooms = 32
 
 // OthersHaveMoreRoom reports whether at least half of the members have memory for a tree of clearly more
 // than room bytes. Each quorum then includes such a member. So in each quorum, the result is false for the
-// member with the most room. A member that has not announced its capacity, as up to release 1.8.0,
-// counts only if countsSilent is true, and then by its limit of the tree.
+// member with the most room. A member that has not announced its capacity, because it is missing or
+// cannot measure its memory, counts only if countsSilent is true, and then by its limit of the tree.
 func OthersHaveMoreRoom(v store.View, self consensus.ID, room int64, countsSilent bool) bool {
 	members, larger := Members(v), 0
 	for _, id := range members {

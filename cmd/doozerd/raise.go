@@ -33,10 +33,10 @@ func (opt *options) describeSessions(ctx context.Context) string {
 	case err != nil:
 		text += fmt.Sprintf("Warning: that may fail: %v\n", err)
 	case covers:
-		text += "That includes sessions with a lease of their own, unless their Go library or doozer-etcd is of 1.4.0 or older.\n"
+		text += "That includes sessions with a lease of their own.\n"
 	default:
 		text += "Warning: sessions with a lease of their own can lose their locks, " +
-			"because a node is missing, or is of 1.4.0 or older.\n"
+			"because /ctl/format stays 0 until all nodes run.\n"
 	}
 	return text + "If this command is killed, repeat it: it then puts the lease back.\n"
 }

@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -31,7 +30,7 @@ import (
 const Lease = ctl.OutageLease
 
 // Begin lengthens the cluster's session lease to the constant Lease, unless it is that long already. If
-// all nodes support it (see CoversOwnLeases), Begin does the same for sessions with a lease of their
+// the cluster supports it (see CoversOwnLeases), Begin does the same for sessions with a lease of their
 // own. It returns how long the caller must wait until every session has been renewed with the longer
 // lease.
 func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err error) {
@@ -64,23 +63,14 @@ func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err er
 }
 
 // CoversOwnLeases reports whether a planned outage can also lengthen the sessions that have a lease of
-// their own. For that, all nodes must know the file ctl.Planned. Releases up to 1.4.0 would end such a
-// session while its client relies on the longer lease. Nodes of those releases are recognized by their
-// missing file ctl.Timing.
+// their own. That needs a TTL for the file ctl.Planned, which a tree of format 0 cannot have.
 func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
-	entries := make(map[string]int)
-	for f, err := range c.Walk(ctx, ctl.NodeFile("*", "*")) {
-		if err != nil {
-			return false, fmt.Errorf("list the nodes: %w", err)
-		}
-		entries[path.Base(f.Path)]++
-	}
 	text, _, err := c.Get(ctx, ctl.Format)
 	if err != nil {
 		return false, fmt.Errorf("read %s: %w", ctl.Format, err)
 	}
-	format, _ := ctl.FormatNumbers(string(text)) // format 0 does not support TTLs
-	return format > 0 && entries[ctl.Timing] == entries[ctl.Addr], nil
+	format, _ := ctl.FormatNumbers(string(text))
+	return format > 0, nil
 }
 
 // renewalTime returns the time within which clients renew all sessions whose leases are below Lease.

@@ -9,7 +9,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
-	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/peer"
 )
 
@@ -59,19 +58,15 @@ func TestLeaseReturns(t *testing.T) {
 	end(false, "10m")
 }
 
-// dialNode returns a client whose sessions have a lease, once its node has registered.
+// dialNode returns a client whose sessions have a lease.
 func dialNode(t *testing.T, lease time.Duration) *client.Client {
 	c, err := client.Config{SessionLease: lease}.Dial(t.Context(), memcluster.StartNode(t, peer.Config{}).Addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
-	poll.Until(t, "the node has registered", func() bool {
-		covers, _ := CoversOwnLeases(t.Context(), c)
-		return covers
-	})
 	return c
 }
 
-func TestOwnLeaseIsLongerOnlyWithoutOlderNodes(t *testing.T) {
+func TestOwnLeaseIsLonger(t *testing.T) {
 	ctx, c := t.Context(), dialNode(t, time.Minute)
 	_, err := c.NewSession(ctx)
 	assert.Equal(t, nil, err)
@@ -90,7 +85,7 @@ func TestOwnLeaseIsLongerOnlyWithoutOlderNodes(t *testing.T) {
 	}{
 		{ctl.Lease, "6s", Lease},
 		{ctl.Lease, "10m", Lease},
-		{ctl.NodeFile("AAAAAAAAAAAAAAAA", ctl.Addr), "127.0.0.1:1", time.Minute},
+		{ctl.NodeFile("AAAAAAAAAAAAAAAA", ctl.Addr), "127.0.0.1:1", Lease}, // a member that is missing since a recovery,
 	} {
 		_, err = c.Set(ctx, step.path, client.Clobber, []byte(step.value))
 		assert.Equal(t, nil, err)

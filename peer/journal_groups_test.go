@@ -232,7 +232,7 @@ func TestSessionOwnsJournalEntry(t *testing.T) {
 		assert.Equal(t, nil, first(c.Set(t.Context(), ctl.Sessions+"/s", client.Missing, nil)))
 		_, err := c.Set(t.Context(), ctl.Links+entry, client.Missing, []byte("s"))
 		assert.T(t, err != nil && strings.Contains(err.Error(), "never deletes "+entry), err)
-		r.writeUnchecked(t, ctl.Links+entry, "s") // as a node of release 1.9.0 does
+		r.writeUnchecked(t, ctl.Links+entry, "s") // as in a tree that release 1.9.0 has stored
 		poll.Until(t, "the session has ended, and nothing is left of it", func() bool {
 			_, ended := r.Store.View().Get(ctl.Ended)
 			return r.file(ctl.Links+entry) == "" && ended == store.Missing

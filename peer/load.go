@@ -20,7 +20,7 @@ import (
 // administrator asks it, each on a new connection. Neither the loop nor a link takes part, so this
 // works under overload and without a majority.
 
-var errNoLoad = errors.New("the node reports no client counts: it is waiting for its cluster, or its release is too old")
+var errNoLoad = errors.New("the node reports no client counts: it is waiting for its cluster")
 
 // clusterLoad returns the busiest clients of all nodes that answer.
 func (n *node) clusterLoad(request context.Context) *proto.Load {

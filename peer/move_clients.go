@@ -81,7 +81,8 @@ func (n *node) hasOtherMembers() bool {
 
 // noteSickness publishes whether this node is sick, stays behind, or is isolated. Its answers then say
 // so, and each client decides whether to move, since only the client knows how far away the other nodes
-// are. Answering with an error instead would end the watches of clients from earlier releases.
+// are. Answering with an error instead would end the watches of clients that cannot move, such as those
+// of 2011.
 func (l *loop) noteSickness() {
 	isIsolated := l.isolation.check(l.now, l.st.View().Applied(), l.machine.HearsQuorum())
 	l.node.sick.Store(isIsolated || l.machine.IsWeak(l.me.ID))

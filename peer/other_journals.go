@@ -11,8 +11,7 @@ import (
 )
 
 // This file fetches the state of the other nodes' journals, only while the web UI asks for it. A node
-// sends a hello that asks for no link, and then STATUS. Releases up to 1.2.0 close the connection
-// instead of answering.
+// sends a hello that asks for no link, and then STATUS.
 
 const (
 	journalsFresh = 5 * time.Second  // the age at which the other nodes are asked again

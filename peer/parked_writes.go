@@ -99,9 +99,8 @@ func formatFor(mutation []byte) int {
 	return format
 }
 
-// formatOfFile returns the first format whose nodes know what a file means. Older nodes can apply the
-// TTL of a file, but would never delete that file. They would show the files of users to all readers.
-// Those of format 1 know users, but no groups: members of a group could do nothing there.
+// formatOfFile returns the first format in which a file has its meaning. TTLs and users belong to format
+// 1, and groups to format 2. So the format of a stored tree says what a node has to know to serve it.
 func formatOfFile(path string, value []byte) int {
 	if !ctl.Contains(path) {
 		return 0
@@ -194,10 +193,10 @@ func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 }
 
 // A recovered cluster may lack the file of a recent lock whose holder still relies on it: for example
-// after a forced quorum, or if nodes of an older release granted locks that were not on disk. Unless the
-// tree is known to have all locks (recovery.HasAllLocks), no new ephemeral file is created until the
-// lease of all such holders has passed. The node that takes such a write parks it, so that clients of
-// all releases only wait longer.
+// after a forced quorum, or if the stored tree is from a time when locks did not wait for the disks.
+// Unless the tree is known to have all locks (recovery.HasAllLocks), no new ephemeral file is created
+// until the lease of all such holders has passed. The node that takes such a write parks it, so that its
+// client only waits longer.
 
 // awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
 func (n *node) awaitGrants(p *server.Proposal) error {

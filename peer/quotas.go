@@ -12,7 +12,7 @@ import (
 )
 
 // warnBadQuotas logs each new quota that is not in force, or whose text the store parses as another size
-// than its author would expect, until ctx ends. Nodes of other releases may have accepted it.
+// than its author would expect, until ctx ends. A stored tree can have such a quota.
 func (n *node) warnBadQuotas(ctx context.Context) {
 	const files = ctl.Quotas + "/**"
 	g := store.MustCompileGlob(files)

@@ -55,7 +55,6 @@ func TestStoppedMemberKeepsItsAddress(t *testing.T) {
 }
 
 // Clients leave a node when its address is written after ctl.Leaving, while it still takes writes.
-// This client does not get the deletion that precedes the write for older ones: see TestLeaveSignal.
 func TestStoppedMemberSignalsItsClients(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes, _ := recoverableCluster(t, 10*time.Second)

@@ -200,7 +200,7 @@ func TestDirectoryOfSessionsBlocksNoName(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := leased(t, 1, 300*time.Millisecond)
 		c := nodes[0].dial(t)
-		nodes[0].writeUnchecked(t, "/ctl/sess/a/b", "") // as a node of release 1.9.0 does
+		nodes[0].writeUnchecked(t, "/ctl/sess/a/b", "") // as in a tree that release 1.9.0 has stored
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/a/b", client.Clobber))
 		poll.Until(t, "the name a is free", func() bool { return !here(nodes[0], "/ctl/gone/a") })
 	})
@@ -276,7 +276,7 @@ func TestMembersFilesHaveNoEnd(t *testing.T) {
 			ctl.Durable:                      "false",
 			"/ctl/link/ctl/recovery/durable": "s",
 		} {
-			nodes[0].writeUnchecked(t, path, value) // Nodes up to release 1.9.0 accept these links.
+			nodes[0].writeUnchecked(t, path, value) // A tree of release 1.9.0 can have these links.
 		}
 
 		assert.Equal(t, nil, c.Del(t.Context(), "/ctl/sess/s", client.Clobber))

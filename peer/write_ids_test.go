@@ -190,7 +190,7 @@ func TestWriteKeepsItsIDWhenMembersAddChecks(t *testing.T) {
 	})
 }
 
-// The client is pinned, and so sends no ids, like those of older releases.
+// The client is pinned, and so sends no ids, like those of 2011.
 //
 // A node that has forwarded a write gives it to another member if the first one fails.
 func TestForwardedWritesSurviveTheirTarget(t *testing.T) {

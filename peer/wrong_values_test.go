@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// writeUnchecked writes a file as a node of a release that checks no values.
+// writeUnchecked writes a file without the checks of its value, as a stored tree can have it.
 func (r *running) writeUnchecked(t *testing.T, path, value string) {
 	t.Helper()
 	m, err := store.EncodeSet(path, []byte(value), store.Clobber)
@@ -89,7 +89,7 @@ func TestClusterKeepsItsName(t *testing.T) {
 			assert.T(t, err != nil && strings.Contains(err.Error(), "a cluster keeps its name"), err)
 		}
 
-		r.writeUnchecked(t, ctl.Name, "renamed") // as a node of release 1.9.0 does
+		r.writeUnchecked(t, ctl.Name, "renamed") // as in a tree that release 1.9.0 has stored
 		assert.Equal(t, nil, first(c.Set(t.Context(), ctl.Name, client.Clobber, []byte(name))))
 	})
 }

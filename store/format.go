@@ -6,19 +6,18 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// A mutation with something that older releases do not know names the format that it needs, a
-// number. The tree has a format, too, in the file ctl.Format. If that is lower, the mutation fails,
-// and in the same way on nodes that do not know the format. So the log alone decides how a mutation
-// is applied. The members raise the format of the tree when all nodes know the new one: see
-// peer/internal/membership/format.go.
+// A mutation with something that format 0 lacks names the format that it needs, a number. The tree has a
+// format, too, in the file ctl.Format. If that is lower, the mutation fails, and in the same way on nodes
+// that do not know the format. So the log alone decides how a mutation is applied. The format of the tree
+// rises only when all nodes know the new one: see peer/internal/membership/format.go.
 //
-// All nodes apply the same log, so the result may depend only on the tree and the mutation. An
-// older node would apply an unknown kind as a failed write, and its tree would differ from then on.
-// So everything that changes what a mutation does, such as new characters in names, belongs to a
-// format. Mutations without a number keep their meaning forever. If the latest release does not
-// know the highest format, add a new kind to that. Otherwise raise Format, and add a version of the
-// peer protocol that knows it: see package peer/internal/handshake. Some writes look the same in
-// all formats, and older nodes would not do what these need later: see formatFor in package peer.
+// All nodes apply the same log, so the result may depend only on the tree and the mutation. A node would
+// apply an unknown kind as a failed write, and its tree would differ from then on. So everything that
+// changes what a mutation does, such as new characters in names, belongs to a format. Mutations without a
+// number keep their meaning forever. If the latest release does not know the highest format, add a new
+// kind to that. Otherwise raise Format, and add a version of the peer protocol that knows it: see package
+// peer/internal/handshake. Some writes look the same in all formats, but need a later one for their
+// meaning: see formatFor in package peer.
 //
 // A new kind needs these places:
 //

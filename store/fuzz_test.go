@@ -114,7 +114,7 @@ func stepsOf(ops []op) (steps []Step) {
 }
 
 var (
-	pathRegexp   = regexp.MustCompile(`^(/|(/[A-Za-z0-9._-]+)+)$`) // of paths that every release knows
+	pathRegexp   = regexp.MustCompile(`^(/|(/[A-Za-z0-9._-]+)+)$`) // of paths that every format allows
 	newRegexp    = regexp.MustCompile(`^(/|(/[A-Za-z0-9._:@%+,-]+)+)$`)
 	globRegexp   = regexp.MustCompile(`^(/|(/[A-Za-z0-9._:@%+,?*-]+)+)$`)
 	storedRegexp = regexp.MustCompile(`^(/|(/[A-Za-z0-9._:@%+,\x{80}-\x{10ffff}-]+)+)$`)

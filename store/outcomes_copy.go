@@ -45,10 +45,6 @@ func (s *Store) RestoreOutcomes(encoded []byte) error {
 	if st.tree.format < IDsFormat {
 		return nil
 	}
-	if len(encoded) == 0 {
-		return fmt.Errorf("%w: its sender is too old for the tree's format %d; restore that backup with this release",
-			ErrBadSnapshot, st.tree.format)
-	}
 	var ok bool
 	if st.outcomes, ok = decodeOutcomes(encoded, st.applied); !ok {
 		return fmt.Errorf("%w: the outcomes of the latest writes are invalid", ErrBadSnapshot)

@@ -90,7 +90,7 @@ func CheckStoredPath(path string) error {
 	return err
 }
 
-// IsPlainPath reports whether a path is valid in every release: its names have only the characters
+// IsPlainPath reports whether a path is valid in every format: its names have only the characters
 // A-Z a-z 0-9 . - _. It does not check the length.
 func IsPlainPath(path string) bool { return path == "/" || wellFormed(path, isPlainByte) }
 
@@ -116,7 +116,7 @@ func wellFormed(s string, allowed func(byte) bool) bool {
 	return last != '/'
 }
 
-// isPlainByte reports whether every release of Doozer allows c in a path component.
+// isPlainByte reports whether every format allows c in a path component.
 func isPlainByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
 		c == '.' || c == '-' || c == '_'

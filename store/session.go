@@ -54,8 +54,7 @@ func (w *writer) deleteLink(seqn int64, path string) {
 }
 
 // markDeletion records that a file in dir was deleted at seqn, by setting the directory's
-// ctl.DeletionMark if that file exists. It does nothing in format 0, because older releases do not set
-// the mark.
+// ctl.DeletionMark if that file exists. It does nothing in format 0, whose mutations keep their meaning.
 func (w *writer) markDeletion(seqn int64, dir string) {
 	if w.tree.format == 0 || !w.tree.newestVersion(ctl.Deletions).isDir() {
 		return

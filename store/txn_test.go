@@ -324,8 +324,7 @@ func TestDecodeSteps(t *testing.T) {
 	assert.Equal(t, ErrBadMutation, err)
 }
 
-// Checks can come before the largest transaction. More than one of them need format 2, whose
-// mutations older nodes would refuse.
+// Checks can come before the largest transaction. More than one of them need format 2.
 func TestCheckedTxn(t *testing.T) {
 	steps := make([]Step, MaxSteps)
 	for i := range steps {

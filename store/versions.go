@@ -136,8 +136,8 @@ func (v *version) setOrigin(created, writes int64) {
 }
 
 // follow derives v's creation revision and count of writes from old, the version that v replaces. Both
-// stay unknown for a file that was created before format 1, because nodes of older releases copied trees
-// without them.
+// stay unknown for a file that was created before format 1, because trees of format 0 were copied and
+// stored without them.
 func (v *version) follow(old *version) {
 	switch {
 	case !old.isFile():

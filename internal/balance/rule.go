@@ -40,8 +40,7 @@ const (
 	maxAsked   = 100
 )
 
-// Member is what a node knows about another member. A member that is leaving, or is of an older release,
-// sends no client counts.
+// Member is what a node knows about another member. A member that is leaving sends no client counts.
 type Member struct {
 	ID        string
 	Clients   int

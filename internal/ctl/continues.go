@@ -22,8 +22,8 @@ func (r Lossless) HasDropped(rev int64) bool { return rev > r.Last && rev <= r.F
 // ParseContinues returns the lossless recoveries that lead to a cluster, the oldest first. text is the
 // content of Continues.
 //
-// A recovery by an older release does not update the file. Then no line leads to the recovered cluster,
-// so that recovery counts as one that may have lost writes.
+// A stored tree can be from a recovery by an early release, which did not update the file. Then no line
+// leads to the recovered cluster, so that recovery counts as one that may have lost writes.
 func ParseContinues(text []byte, cluster string) (chain []Lossless) {
 	for _, line := range slices.Backward(strings.Split(string(text), "\n")) {
 		var r Lossless

@@ -227,7 +227,7 @@ const (
 	Journal  = "journal"   // the id of the node's journal, from which it can recover the tree
 	Knows    = "format"    // the highest mutation format that the node supports
 	// Locks is DurableLocks if the node has a journal, and grants or releases a lock only once that
-	// change is on disk.
+	// change is on disk. A recovery reads it in the stored tree.
 	Locks = "locks"
 	// Reads is NewestReads if, in the durable mode, the node's reads wait until the newest state is on
 	// disk, instead of showing an older state. Every node writes it, because nodes of release 1.10.0 answer
@@ -239,9 +239,9 @@ const (
 // as JSON.
 const Certificates = "certificates"
 
-// FullAddr is an entry that only members of version 1.1.0 write, while they shut down. They briefly
-// reduce Addr to the host, and keep host and port in FullAddr. A journal can end in that state, so
-// readers need WholeAddr.
+// FullAddr is an entry in trees of release 1.1.0, whose members briefly reduced Addr to the host while
+// they shut down, and kept host and port in FullAddr. A journal can end in that state, so readers need
+// WholeAddr.
 const FullAddr = "full-addr"
 
 // WholeAddr returns the address of a node from its entries Addr and FullAddr.

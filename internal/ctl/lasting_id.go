@@ -4,6 +4,6 @@ package ctl
 // file exists, ID has that id. A recovery creates the file from the ID that it replaces, and later
 // recoveries keep it. A restore drops it.
 //
-// Founding.Root cannot serve instead: gateways up to 1.9.0 report ID, so an upgrade would change the
-// cluster ID of each cluster that was ever recovered.
+// Founding.Root cannot serve instead: a tree that was recovered by release 1.9.0 or before lacks this
+// file, and its clients know it by ID.
 const LastingID = Recovery + "/lasting-id"

@@ -17,7 +17,7 @@ const (
 )
 
 // MaxSessionLifetime replaces MaxLifetime for the file of a session. It is the longest lease that etcd
-// grants. Nodes up to 1.1.0 do not end a session whose TTL is above MaxLifetime.
+// grants.
 const MaxSessionLifetime = 9_000_000_000 * time.Second
 
 // FormatLifetime returns the content of a file in Links for a file with a TTL, such as "for 10m0s".

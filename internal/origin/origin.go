@@ -5,8 +5,8 @@
 // # A new field of an event
 //
 // A fact that is noted when a change is made belongs here. The store, journals, snapshots and the TCP
-// protocol carry the fields of a change as bytes, so they need no edit, and older releases keep the new
-// field.
+// protocol carry the fields of a change as bytes, so they need no edit, and a node that does not know the
+// new field keeps it.
 //
 //  1. Add it to Origin, with a new number below, and to AppendFields and Of. All fields of a change must
 //     fit into store.MaxFields, which the longest note, name and tag nearly fill.

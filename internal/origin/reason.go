@@ -14,8 +14,8 @@ import (
 )
 
 // The reason of a transaction is stored in only one of its changes, the carrier. It therefore needs no
-// file, permission or format of its own, and all releases keep it with that change. A log finds the
-// carrier among the changes of a revision, and shows the reason for the other changes too.
+// file, permission or format of its own, and the store keeps it with that change. A log finds the carrier
+// among the changes of a revision, and shows the reason for the other changes too.
 
 // MaxReason is the maximum length of a reason, in bytes. Such a reason fits into store.MaxFields
 // together with the longest user name and a command's tag.
@@ -55,7 +55,7 @@ func ReasonAt(v store.View, rev int64) string {
 
 // KeptReason reports whether the write that was just applied at rev has stored its reason, or has made
 // no change that needs one. Only the result shows that: the step with the reason may have deleted a file
-// that was already gone, and a node of an older release may have proposed an earlier attempt.
+// that was already gone.
 func KeptReason(v store.View, rev int64) bool {
 	kept := v.Format() > 0
 	for ev := range v.ChangesAt(rev) {

@@ -48,11 +48,11 @@ const MaxToWitnesses = 1 << 20
 // That is the highest revision with a plausible time that is not after at. So a revision without
 // such a time counts from the next revision that has one, usually the next pulse (a node's heartbeat).
 //
-// A node of an older release gives changes the time of its own clock, which can be wrong. If it is
-// ahead, the change counts from the next pulse of another node, by the rule above. If it is behind,
-// the change would pull all earlier ones into the past. So a time is not plausible if it is before
-// that of most of the preceding pulses. The oldest revisions have too few preceding pulses. They count
-// as plausible, unless a later one was not.
+// In the journals of early releases, a change has the time of its node's own clock, which can be wrong.
+// If it is ahead, the change counts from the next pulse of another node, by the rule above. If it is
+// behind, the change would pull all earlier ones into the past. So a time is not plausible if it is
+// before that of most of the preceding pulses. The oldest revisions have too few preceding pulses. They
+// count as plausible, unless a later one was not.
 func RevAt(newestFirst iter.Seq[RevTime], at time.Time) int64 {
 	var s search
 	for revTime := range newestFirst {

@@ -11,8 +11,7 @@
 // Time that no member has written down is lost, and so is the time between a revision and its
 // checkpoint. A file may therefore expire late, but never early. No wall clock is involved.
 //
-// Only the members write the file. Nodes of older releases let administrators write it, who may also
-// delete every file.
+// Only the members write the file.
 package served
 
 import (

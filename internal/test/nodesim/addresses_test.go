@@ -28,8 +28,8 @@ func TestMembersMoveInQuickSuccession(t *testing.T) {
 }
 
 // The new node on a is registered and has no slot yet, when b moves and c fails. Only b's
-// announcement, or its request for a newer tree, shows that its member has ended. Older releases make
-// only the request. In the fast mode, no node gives up the cluster without that proof.
+// announcement, or its request for a newer tree, shows that its member has ended. In the fast mode, no
+// node gives up the cluster without that proof.
 func TestRequestForTreeShowsEndOfMember(t *testing.T) {
 	s := on(layout{members: 3, fast: true}, seconds(1), moveHost.on("a"), start.on("a"), seconds(3),
 		moveHost.on("b"), start.on("b"), sleep(20*time.Millisecond), cutPower.on("c"), seconds(15),

@@ -10,8 +10,8 @@
 //	node    the digest of its tree at that revision (digest.go)
 //	leader  the digests of all nodes, from which each one draws the same verdict (verdict.go)
 //
-// A node that cannot show that revision of that cluster closes the connection, and so do releases up to
-// 1.3.0. A missing answer is never a difference.
+// A node that cannot show that revision of that cluster closes the connection. A missing answer is never
+// a difference.
 //
 // A node or tree is odd if its digest differs from the digest of a quorum. In a tie, trees differ, but
 // no digest has a quorum.

@@ -12,8 +12,8 @@
 // sessions with a longer lease still count on that lease. So a longer lease is first written to the
 // history, and ctl.Lease changes once the history is on disk: see Announce. The change fails if the
 // history has changed by then. So each tree that an outage can leave has the change, or a history in
-// which the longer lease counts for all sessions. Renewals wait for no disk, and a client of any release
-// needs to know nothing of this.
+// which the longer lease counts for all sessions. Renewals wait for no disk, and a client needs to know
+// nothing of this.
 package leases
 
 import (
@@ -51,9 +51,10 @@ const maxPast = 16
 // Read returns the history in a tree.
 //
 // Each line of ctl.LeaseHistory has a lease, and the revision at which it ended. A lease without a
-// revision ended when the file was written, except that the last line is the lease since then. A node of
-// an older release changes ctl.Lease without updating the history. Then the last line differs from the
-// present lease, and counts for all sessions until a member has noted the change.
+// revision ended when the file was written, except that the last line is the lease since then. A restored
+// tree, or one that an early release has stored, can have a ctl.Lease that the history lacks. Then the
+// last line differs from the present lease, and counts for all sessions until a member has noted the
+// change.
 func Read(v store.View) *History {
 	text, written := v.Get(ctl.LeaseHistory)
 	lines := strings.Split(string(text), "\n")
@@ -112,8 +113,7 @@ func (h *History) Longest() time.Duration { return h.At(0) }
 func (h *History) IsTidy() bool { return len(h.past) == 0 && h.noted == h.present }
 
 // IsAhead reports whether the last lease in ctl.LeaseHistory is longer than ctl.Lease. This happens if a
-// change has begun, an outage has undone a change, or a node of an older release has shortened the
-// lease.
+// change has begun, an outage has undone a change, or the history lacks a shorter lease: see Read.
 func (h *History) IsAhead() bool { return h.noted > h.present }
 
 // file returns the content of ctl.LeaseHistory.
@@ -182,9 +182,9 @@ func Announce(v store.View, steps []store.Step) (first []store.Step, rev int64) 
 	return nil, max(rev, 0)
 }
 
-// Tidy returns the steps by which a member corrects the history, or none. It notes a change of the
-// lease by an older node, and forgets the leases that ended before the last renewal of every
-// session. oldest is the lowest revision of a session.
+// Tidy returns the steps by which a member corrects the history, or none. It notes a lease that the
+// history lacks, and forgets the leases that ended before the last renewal of every session. oldest is
+// the lowest revision of a session.
 func Tidy(v store.View, oldest int64) []store.Step {
 	h := Read(v)
 	known := len(h.past)

@@ -33,14 +33,14 @@ func (c *cluster) apply(steps ...store.Step) {
 	c.leases = append(c.leases, leaseIn(c.st.View()))
 }
 
-// change sets the lease, or deletes it for "", through a node of this release or of an older one.
-func (c *cluster) change(lease string, older bool) {
+// change sets the lease, or deletes it for "", and notes that in the history unless isUnnoted is true.
+func (c *cluster) change(lease string, isUnnoted bool) {
 	step := store.Step{Kind: store.Set, Path: ctl.Lease, Value: []byte(lease), Rev: store.Clobber}
 	if lease == "" {
 		step = store.Step{Kind: store.Del, Path: ctl.Lease, Rev: store.Clobber}
 	}
 	steps := []store.Step{step}
-	if !older {
+	if !isUnnoted {
 		steps = append(steps, NoteChange(c.st.View(), steps)...)
 	}
 	c.apply(steps...)
@@ -80,7 +80,7 @@ func TestHistory(t *testing.T) {
 	assert.Equal(t, "1h0m0s", c.file())
 }
 
-// Without the file, as after an upgrade, the default may have been in force until now.
+// Without the file, as after a restore, the default may have been in force until now.
 func TestNoHistory(t *testing.T) {
 	c := newCluster(t)
 	assert.T(t, Read(c.st.View()).IsTidy())
@@ -93,21 +93,21 @@ func TestNoHistory(t *testing.T) {
 }
 
 // Whatever the changes, a session lives for the longest lease since its last renewal. It lives
-// longer only after many changes, or after a change by an older node.
+// longer only after many changes, or after a change that the history lacks.
 //
 // Promise: longest-lease-counts
 func TestHistoryRandom(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	values := []string{"", "1s", "2s", "5s", "7s", "10s", "1m", "1h", "not a lease"}
 	for round := range 300 {
-		c, older := newCluster(t), round%3 == 0
+		c, isUnnoted := newCluster(t), round%3 == 0
 		for range 40 {
 			oldest := int64(r.IntN(len(c.leases)))
 			switch {
 			case r.IntN(3) == 0:
 				c.apply(store.Step{Kind: store.Set, Path: "/a", Rev: store.Clobber})
 			case r.IntN(3) > 0:
-				c.change(values[r.IntN(len(values))], older && r.IntN(4) == 0)
+				c.change(values[r.IntN(len(values))], isUnnoted && r.IntN(4) == 0)
 				if h := Read(c.st.View()); h.noted != h.present { // a member notes it before the next change
 					c.apply(Tidy(c.st.View(), 0)...)
 				}
@@ -123,7 +123,7 @@ func TestHistoryRandom(t *testing.T) {
 			h := Read(c.st.View())
 			for rev := range c.leases {
 				if got, want := h.At(int64(rev)), c.since(int64(rev)); got < want ||
-					got > want && !older && c.leases[rev] > 0 {
+					got > want && !isUnnoted && c.leases[rev] > 0 {
 					t.Fatalf("round %d: a session of revision %d has %v, expected %v: %q",
 						round, rev, got, want, c.file())
 				}

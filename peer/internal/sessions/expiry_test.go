@@ -93,7 +93,7 @@ func TestNewMemberKnowsEarlierLease(t *testing.T) {
 	})
 }
 
-// The members before this one are of an older release, and do not know the history.
+// The members before this one do not tidy the history.
 func TestTidyLeasesStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newTree(t)

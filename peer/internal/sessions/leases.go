@@ -216,7 +216,7 @@ const tidyRetry = time.Second
 const changeChecks = 15
 
 // TidyLeases keeps the history of the leases correct and short, until ctx ends: see leases.Tidy. The
-// first healthy member does so. The others stand by, because that member can be of an older release.
+// first healthy member does so. The others stand by, in case it cannot.
 func (k *Keeper) TidyLeases(ctx context.Context) {
 	waited := int64(0) // number of checks in which this member has put off the write
 	wait.Loop(ctx, k.Log, k.Store, ctl.Lease+"*", func() time.Duration {

@@ -77,8 +77,7 @@ func shorter(a, b time.Duration) time.Duration {
 
 // isDue reports whether this member has to write a checkpoint of how long the cluster has served. After
 // a start the pauses begin short and double, so that a cluster which restarts often still records half
-// of its time. The members after the first one stand by, because the first member may run an older
-// release.
+// of its time. The members after the first one stand by, in case it cannot write.
 func (t *servedTime) isDue(at membership.Turn) bool {
 	pause := max(minCheckpointPause, min(t.shortest/served.Precision, t.seen, maxCheckpointPause))
 	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))

@@ -149,7 +149,7 @@ func newChanging(t testing.TB) (c *cluster, change func()) {
 		c.run()
 		c.ms["c"].Propose(c.now, changes, []byte("x"))
 		c.run()
-		c.pass(DefaultTick) // the removed member begins to follow
+		c.pass(defaultTick) // the removed member begins to follow
 		changes++
 	}
 }

@@ -125,7 +125,7 @@ func (m *Machine) onForward(x *node, msg *Message) {
 	p := &proposal{value: msg.Value, from: x, num: msg.Num}
 	x.openForwards++
 	x.forwardedAt = m.now
-	if m.retirement.begun || m.isFollower() || x.openForwards > MaxForwards || msg.overtakes(x.refusalSent) {
+	if m.retirement.begun || m.isFollower() || x.openForwards > maxForwards || msg.overtakes(x.refusalSent) {
 		m.refuseQueued(x)
 		m.refuseForward(p)
 		return

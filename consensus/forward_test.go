@@ -44,7 +44,7 @@ func TestPassedBytesAreBounded(t *testing.T) {
 	for key := range uint64(40) {
 		c.mustEnd("f", key, OK)
 	}
-	assert.T(t, most > 0 && most <= DefaultMaxInflight)
+	assert.T(t, most > 0 && most <= defaultMaxInflight)
 	assert.Equal(t, int64(0), m.forwards.bytes)
 }
 
@@ -115,10 +115,10 @@ func TestOneRefusalOnSlowLinkCausesNoChain(t *testing.T) {
 			}
 		}
 
-		c.ms["a"].byID["z"].openForwards += MaxForwards
+		c.ms["a"].byID["z"].openForwards += maxForwards
 		c.propose("z", 1)
 		pass(rtt / 2)
-		c.ms["a"].byID["z"].openForwards -= MaxForwards
+		c.ms["a"].byID["z"].openForwards -= maxForwards
 		c.propose("z", 2)
 		pass(int64(DefaultTimeout))
 

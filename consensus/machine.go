@@ -16,8 +16,8 @@ const (
 	DefaultAlpha       = 16384
 	DefaultFill        = detector.DefaultFill    // 70 ms
 	DefaultTimeout     = 4500 * time.Millisecond // clients get an answer within 5 s
-	DefaultTick        = 5 * time.Millisecond
-	DefaultMaxInflight = 8 << 20  // above this many bytes in flight, proposals wait
+	defaultTick        = 5 * time.Millisecond
+	defaultMaxInflight = 8 << 20  // above this many bytes in flight, proposals wait
 	DefaultLogBytes    = 64 << 20 // a node that needs older mutations fetches a snapshot
 )
 
@@ -47,9 +47,6 @@ type Config struct {
 	// LagTime is how long a member may lack an entry before it is lagging. The default is 2.2 s, or 8
 	// Fill if that is longer.
 	LagTime time.Duration
-
-	// Lease is the earlier name of ReadLease. It is used if ReadLease is 0.
-	Lease time.Duration
 }
 
 // State is the initial state of a Machine. A snapshot contains it next to the tree.
@@ -212,7 +209,6 @@ func (cfg Config) withDefaults() Config {
 
 	def(&cfg.Alpha, DefaultAlpha)
 	def((*int64)(&cfg.Fill), int64(DefaultFill))
-	def((*int64)(&cfg.ReadLease), int64(cfg.Lease))
 	def((*int64)(&cfg.ReadLease), int64(cfg.Fill)/4*3)
 	cfg.ReadLease = min(cfg.ReadLease, cfg.Fill)
 	def((*int64)(&cfg.Timeout), int64(DefaultTimeout))
@@ -222,8 +218,8 @@ func (cfg Config) withDefaults() Config {
 
 	def((*int64)(&cfg.LeaseIdle), detector.CalmFills*int64(cfg.Fill))
 	def((*int64)(&cfg.LagTime), int64(max(detector.DefaultLagTime, 8*cfg.Fill)))
-	def((*int64)(&cfg.Tick), int64(DefaultTick))
-	def(&cfg.MaxInflight, DefaultMaxInflight)
+	def((*int64)(&cfg.Tick), int64(defaultTick))
+	def(&cfg.MaxInflight, defaultMaxInflight)
 	def(&cfg.LogBytes, DefaultLogBytes)
 	def(&cfg.LogSeqns, 64*cfg.Alpha)
 	return cfg

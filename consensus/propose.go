@@ -35,7 +35,7 @@ type proposal struct {
 // nodes that forward theirs.
 type proposals struct {
 	// queue holds the proposals that wait for a slot, in the order of their arrival. The driver limits
-	// those of this node's clients, and MaxForwards those of each other node.
+	// those of this node's clients, and maxForwards those of each other node.
 	queue        queue
 	arrivals     int64 // counts all proposals so far
 	deadlines    queue // all open proposals, in the order of their deadlines
@@ -43,12 +43,9 @@ type proposals struct {
 	inflight     int64 // bytes that are nominated and not learned
 }
 
-// MaxForwards is the number of open mutations that one node may forward to this one. Further ones
+// maxForwards is the number of open mutations that one node may forward to this one. Further ones
 // are refused.
-const MaxForwards = 8192
-
-// MaxPassed is the earlier name of MaxForwards.
-const MaxPassed = MaxForwards
+const maxForwards = 8192
 
 // queueProposal queues p, which was requested at since.
 func (m *Machine) queueProposal(since int64, p *proposal) {

@@ -221,18 +221,11 @@ func TestVotesNameHolders(t *testing.T) {
 	assert.T(t, c.vote(d, 1, 0, 4), "every holder has voted")
 }
 
-// TestEarlierNameOfReadLease: Config.Lease has the same effect as ReadLease, and is ignored if both
-// are set.
-func TestEarlierNameOfReadLease(t *testing.T) {
-	for _, tt := range []struct{ lease, readLease, exp time.Duration }{
-		{0, 0, readLeaseTime},
-		{time.Millisecond, 0, time.Millisecond},
-		{-1, 0, -1},
-		{-1, time.Millisecond, time.Millisecond},
-		{time.Hour, 0, DefaultFill},
+func TestDefaultAndLimitOfReadLease(t *testing.T) {
+	for given, want := range map[time.Duration]time.Duration{
+		0: readLeaseTime, time.Millisecond: time.Millisecond, -1: -1, time.Hour: DefaultFill,
 	} {
-		cfg := Config{Lease: tt.lease, ReadLease: tt.readLease}.withDefaults()
-		assert.Equal(t, tt.exp, cfg.ReadLease)
+		assert.Equal(t, want, Config{ReadLease: given}.withDefaults().ReadLease)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// ErrDeclined reports that the operator has not confirmed the plan of Follow, ForceQuorum or
+// ErrDeclined reports that the operator has not confirmed the plan of Follow, Force or
 // RaiseRevisions.
 var ErrDeclined = bootstrap.ErrDeclined
 
@@ -37,16 +37,9 @@ func RaiseRevisions(ctx context.Context, cfg Config, confirm func(plan string) (
 	return op.RaiseRevisions(ctx)
 }
 
-// ForceQuorum continues a cluster that has lost a majority of its journals. A running node and all
-// survivors that it reaches become the only members, with the newest state among them. Writes that
-// only the other members had are lost. It refuses while a majority of the journals answers. The
-// arguments are as for Follow.
-func ForceQuorum(ctx context.Context, cfg Config, confirm func(plan string) (bool, error)) error {
-	return Force{Confirm: confirm}.Run(ctx, cfg)
-}
-
-// Force holds the options of a forced quorum, such as whether it supersedes the lost members. Run
-// carries it out, as described at ForceQuorum.
+// Force continues a cluster that has lost a majority of its journals. A running node and all survivors
+// that it reaches become the only members, with the newest state among them. Writes that only the other
+// members had are lost. Run refuses while a majority of the journals answers.
 type Force struct {
 	Confirm func(plan string) (bool, error) // gets the plan before anything changes, and may decline it
 

@@ -141,7 +141,7 @@ func (n *node) raiseFormat(format int) {
 	n.Hurry()
 }
 
-// takeMemberChange carries out a write that membership.GuardWrite refuses or adds steps to, such as a
+// takeMemberChange carries out a write that package membership refuses or adds steps to, such as a
 // change of the lease, or of the members while recovery is on. That happens in a goroutine, because the
 // change may have to wait for the journals.
 func (n *node) takeMemberChange(p *server.Proposal) error {

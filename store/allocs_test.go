@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/alloctest"
 )
 
@@ -18,7 +19,7 @@ func TestWriteAllocs(t *testing.T) {
 	s, paths, sets := filled(t, Config{}, allocFiles)
 	one := applier{s: s, batch: 1}
 	one.apply(formatOne())
-	one.apply(set(LinkDir + "/other")) // so that each persistent set looks for a link
+	one.apply(set(ctl.Links + "/other")) // so that each persistent set looks for a link
 	for _, tt := range []struct {
 		name                 string
 		batch, allocs, bytes int
@@ -105,7 +106,7 @@ func TestReadAllocs(t *testing.T) {
 	alloctest.Check(t, "walk with a glob", 3, 40, func() { s.View().Walk(tenth, visit) })
 	alloctest.Check(t, "match a glob", 0, 0, func() { tenth.Match(paths[7]) })
 	alloctest.Check(t, "log", 1, 64, func() { s.View().Log(all, Glob{}, s.View().Applied()+1, 1, 100) })
-	alloctest.Check(t, "charges", 0, 0, func() { s.Charges(sets[0]) })
+	alloctest.Check(t, "claims", 0, 0, func() { s.Claims(sets[0]) })
 }
 
 // TestWatchAllocs: a set costs no more for a thousand watches, whether they follow its file or

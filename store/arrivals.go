@@ -6,6 +6,8 @@ import (
 	"sort"
 	"strings"
 	"sync"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // Oldest calls fn for the files directly in a directory, in the order of their revisions, until fn
@@ -98,7 +100,7 @@ func (v View) inArrivals(dir string, fn func(files []arrival)) {
 	}
 	fn(fresh.files)
 	// The sessions are not cached, since the history lacks their renewals.
-	if cached == nil && len(fresh.files) > fewFiles && dir != SessDir {
+	if cached == nil && len(fresh.files) > fewFiles && dir != ctl.Sessions {
 		c.put(dir, &lockedArrivals{arrivals: *fresh})
 	}
 }

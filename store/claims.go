@@ -82,16 +82,6 @@ func (s *Store) Claims(mutation []byte) (claims []Claim) {
 	return claims
 }
 
-// Charges returns the charges of those Claims that are for files outside of /ctl.
-func (s *Store) Charges(mutation []byte) (charges []Charge) {
-	for _, c := range s.Claims(mutation) {
-		if c.For == ForData {
-			charges = append(charges, c.Charge)
-		}
-	}
-	return charges
-}
-
 // growth is the change in the size of a file.
 type growth struct {
 	path      string
@@ -141,10 +131,10 @@ func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range
 // appendFreedLink appends the deletion of the link of the file at path, unless one of ops changes that
 // link.
 func (v View) appendFreedLink(list []growth, path string, ops []op) []growth {
-	if !v.versionOf(LinkDir).isDir() {
+	if !v.versionOf(ctl.Links).isDir() {
 		return list
 	}
-	old := v.versionOf(LinkDir + path)
+	old := v.versionOf(ctl.Links + path)
 	if !old.isFile() {
 		return list
 	}
@@ -246,7 +236,7 @@ func (v View) isCrowded(path string, size int) bool {
 // report belongs to a session.
 func (v View) hasInstance(path string) bool {
 	return v.versionOf(path).isFile() ||
-		v.versionOf(ctl.Unhealthy+path).isFile() && v.versionOf(LinkDir+ctl.Unhealthy+path).isFile()
+		v.versionOf(ctl.Unhealthy+path).isFile() && v.versionOf(ctl.Links+ctl.Unhealthy+path).isFile()
 }
 
 // appendClaim appends to list what a mutation adds under a limit, if it adds something.
@@ -341,7 +331,7 @@ func (v View) freedBelow(l limit, ranges []Range, named []growth, enough int64) 
 	for _, g := range named {
 		counted[g.path] = true
 	}
-	hasLinks := v.versionOf(LinkDir).isDir()
+	hasLinks := v.versionOf(ctl.Links).isDir()
 	for _, r := range ranges {
 		if r.Contains(dir) {
 			r = Range{Dir: dir}
@@ -356,8 +346,8 @@ func (v View) freedBelow(l limit, ranges []Range, named []growth, enough int64) 
 			}
 			counted[path] = true
 			freed += l.sizeOf(f.weight(), f.excess())
-			if hasLinks && !counted[LinkDir+path] {
-				if link := v.versionOf(LinkDir + path); link.isFile() {
+			if hasLinks && !counted[ctl.Links+path] {
+				if link := v.versionOf(ctl.Links + path); link.isFile() {
 					freed += l.sizeOf(link.weight(), link.excess())
 				}
 			}

@@ -34,7 +34,7 @@ import (
 
 // Format is the highest format that this release knows. Format 0 is that of mutations without a number.
 // Format 1 has names with more characters, larger values, and more kinds of steps. Format 2 has more
-// checks before a transaction: see EncodeCheckedTxn. In a tree with format 2, users can have groups: see
+// checks before a transaction: see encodeCheckedTxn. In a tree with format 2, users can have groups: see
 // package rights. Format 3 has no new mutations, but keeps the renewals of sessions out of the history:
 // see RenewalsFormat. Format 4 has ids that detect repeated writes: see IDsFormat.
 const Format = 4

@@ -33,7 +33,7 @@ func (v View) KnowsLastChange(dir string) bool {
 // when the caller has. Then ok is false.
 func (v View) findLastChange(dir string, limit int64) (rev int64, ok bool) {
 	rev, ok = v.searchLastChange(dir, limit)
-	if dir != SessDir || !ok {
+	if dir != ctl.Sessions || !ok {
 		return rev, ok
 	}
 	list := &v.st.hist.renewals

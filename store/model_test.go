@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store/internal/btree"
 )
@@ -57,9 +58,9 @@ func (p *modelTest) path() string {
 	case 4, 5, 6:
 		return "/ctl/link" + path
 	case 7:
-		return QuotaDir + path
+		return ctl.Quotas + path
 	case 8:
-		return QuotaDir + path + "/."
+		return ctl.Quotas + path + "/."
 	case 11, 12, 13:
 		return "/ctl/deleted" + strings.TrimSuffix(parentDir(path), "/") + "/-"
 	case 9, 10:
@@ -331,12 +332,13 @@ func (p *modelTest) compareWalkAfter(v View, g Glob, want []string) {
 		want = want[1:]
 	}
 	var got []string
-	v.WalkAfter(g, after, func(path string, _ []byte, _ int64) bool {
+	v.Search(Search{Glob: g, After: after}, func(f *File) bool {
+		path := f.Path
 		got = append(got, path)
 		return true
 	})
 	if !slices.Equal(want, got) {
-		p.t.Fatalf("at %d: WalkAfter(%s, %s) = %q; want %q", v.Applied(), g, after, got, want)
+		p.t.Fatalf("at %d: Search(%s) after %s = %q; want %q", v.Applied(), g, after, got, want)
 	}
 }
 

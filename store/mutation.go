@@ -321,10 +321,10 @@ func CheckRevs(mutation []byte, check func(rev int64) error) error {
 	})
 }
 
-// EachStepIs reports whether a mutation has format 0, consists only of sets, deletions and checks of a
+// eachStepIs reports whether a mutation has format 0, consists only of sets, deletions and checks of a
 // revision, and satisfies the given predicate in each step. It ignores truncated steps, as CheckSets
 // does.
-func EachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
+func eachStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	return eachFileOpIs(mutation, func(o op) bool { return is(o.path, o.rev) })
 }
 
@@ -343,11 +343,11 @@ func eachFileOpIs(mutation []byte, is func(op) bool) bool {
 }
 
 // EachFileStepIs reports whether a mutation consists only of sets, deletions and revision checks of
-// single files, and the predicate holds for each. Unlike EachStepIs, it accepts every format that this
+// single files, and the predicate holds for each. Unlike eachStepIs, it accepts every format that this
 // release knows.
 func EachFileStepIs(mutation []byte, is func(path string, rev int64) bool) bool {
 	format, plain, _ := cutFormat(mutation)
-	return format <= Format && EachStepIs(plain, is)
+	return format <= Format && eachStepIs(plain, is)
 }
 
 // EachFileUseIs reports whether a mutation of a known format consists only of sets, deletions and

@@ -101,7 +101,7 @@ func TestCheckRevs(t *testing.T) {
 	}
 }
 
-// TestNewKindIsChecked fails if Apply accepts a kind of record that CheckSets or Charges does not
+// TestNewKindIsChecked fails if Apply accepts a kind of record that CheckSets or Claims does not
 // know. Such a write could evade the checks of values and the quotas.
 func TestNewKindIsChecked(t *testing.T) {
 	s, err := New(Config{})
@@ -117,7 +117,7 @@ func TestNewKindIsChecked(t *testing.T) {
 				}
 				accepted[byte(kind)&^kindBits] = true
 				assert.Equal(t, nil, CheckSets(m, func(string, []byte) error { return nil }), kind)
-				s.Charges(m) // it panics
+				s.Claims(m) // it panics
 			}
 		}
 	}

@@ -25,9 +25,9 @@ import (
 // The table decides what a mutation does, so all nodes need the same one: see outcomes_copy.go. Journals
 // lack it. A cluster that begins from them has a new id, so all earlier stamps are stale.
 
-// MaxOutcomes is how many outcomes of writes the store remembers. All nodes must agree on it, so
+// maxOutcomes is how many outcomes of writes the store remembers. All nodes must agree on it, so
 // IDsFormat fixes the number.
-const MaxOutcomes = 1 << 18
+const maxOutcomes = 1 << 18
 
 // outcomesPerChunk is the number of rows that the table of outcomes allocates or frees at a time.
 const outcomesPerChunk = 256
@@ -73,7 +73,7 @@ func (t *outcomes) row(n int64) *outcome {
 
 // add adds a row with a new key. A full table drops its oldest row.
 func (t *outcomes) add(o outcome) {
-	if t.next-t.first == MaxOutcomes {
+	if t.next-t.first == maxOutcomes {
 		t.floor = t.row(t.first).rev
 		if t.first++; t.first%outcomesPerChunk == 0 {
 			t.chunks = slices.Clone(t.chunks[1:])

@@ -14,7 +14,7 @@ const (
 	usualRowLen = len(WriteKey{}) + 2
 
 	// MaxOutcomesLen limits the length of an encoded table.
-	MaxOutcomesLen = (MaxOutcomes + 1) * (len(WriteKey{}) + binary.MaxVarintLen64 + binary.MaxVarintLen32)
+	MaxOutcomesLen = (maxOutcomes + 1) * (len(WriteKey{}) + binary.MaxVarintLen64 + binary.MaxVarintLen32)
 )
 
 // OutcomesLen estimates the length of the result of EncodeOutcomes.
@@ -62,7 +62,7 @@ func decodeOutcomes(b []byte, applied int64) (t outcomes, ok bool) {
 		key := WriteKey(b)
 		distance, rest, _ := cutNumber(b[len(key):], applied-rev)
 		code, rest, ok := cutNumber(rest, math.MaxInt32) // fails, too, if distance is invalid
-		if !ok || distance == 0 || t.next == MaxOutcomes || t.find(key) != nil {
+		if !ok || distance == 0 || t.next == maxOutcomes || t.find(key) != nil {
 			return t, false
 		}
 		rev, b = rev+distance, rest

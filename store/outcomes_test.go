@@ -158,7 +158,7 @@ func TestFullTableForgetsOldestAndCopiesExactly(t *testing.T) {
 	assert.Equal(t, outcomes{}, s.View().st.outcomes) // no memory so far
 	const dropped = outcomesPerChunk + 7
 	var entries []Entry
-	for i := range MaxOutcomes + dropped {
+	for i := range maxOutcomes + dropped {
 		id := s.newID(i + 1)
 		id.Stamp.Rev += int64(i)
 		entries = append(entries, Entry{id.Stamp.Rev + 1, Identify(EncodeNop(), id)})
@@ -168,14 +168,14 @@ func TestFullTableForgetsOldestAndCopiesExactly(t *testing.T) {
 	earlyTable := early.EncodeOutcomes()
 	assert.Equal(t, nil, errors.Join(s.Apply(entries[10:], entries[len(entries)-1].Seqn, nil)...))
 	assert.Equal(t, earlyTable, early.EncodeOutcomes())
-	assert.T(t, early.st.outcomes.find(s.newID(MaxOutcomes).Key) == nil)
-	assert.Equal(t, MaxOutcomes, len(s.View().st.outcomes.index.older))
+	assert.T(t, early.st.outcomes.find(s.newID(maxOutcomes).Key) == nil)
+	assert.Equal(t, maxOutcomes, len(s.View().st.outcomes.index.older))
 	for i, e := range entries {
 		if first, ok := s.Outcome(decodeID(e.Mutation).Key); ok != (i >= dropped) || ok && first.Rev != e.Seqn {
 			t.Fatalf("write %d at %d has the outcome %v, %v", i, e.Seqn, first, ok)
 		}
 	}
-	assert.Equal(t, MaxOutcomes/outcomesPerChunk+1, len(s.View().st.outcomes.chunks))
+	assert.Equal(t, maxOutcomes/outcomesPerChunk+1, len(s.View().st.outcomes.chunks))
 
 	other := s.copyOfFiles()
 	assert.Equal(t, nil, other.RestoreOutcomes(s.View().EncodeOutcomes()))
@@ -221,7 +221,7 @@ func BenchmarkFullOutcomes(b *testing.B) {
 			table.add(outcome{key: key, rev: table.next + 1})
 		}
 	}
-	for range 20 * MaxOutcomes {
+	for range 20 * maxOutcomes {
 		addRow()
 	}
 	for b.Loop() {

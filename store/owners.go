@@ -11,7 +11,7 @@ import (
 )
 
 // Owned yields the path and the revision of each file below dir, at any depth, whose value is the name of
-// the session owner, the oldest first. dir is LinkDir or OldLockDir.
+// the session owner, the oldest first. dir is ctl.Links or OldLockDir.
 //
 // The first call reads all files of dir, and each later one only the changes since then. So the files of
 // other sessions cost nothing.
@@ -27,7 +27,7 @@ func (v View) Owned(dir, owner string) iter.Seq2[string, int64] {
 
 // searchOwned is Search for the links that name the session s.Owner.
 func (v View) searchOwned(s Search, fn func(*File) bool) {
-	files := v.pages.owners.filesOf(v, LinkDir, s.Owner)
+	files := v.pages.owners.filesOf(v, ctl.Links, s.Owner)
 	paths := make([]string, 0, len(files))
 	for _, f := range files {
 		if compareNames(f.path, s.After) > 0 {

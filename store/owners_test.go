@@ -15,7 +15,7 @@ import (
 // changeLink sets a link, or deletes it if owner is empty.
 func changeLink(t *testing.T, s *Store, path, owner string) {
 	t.Helper()
-	step := Step{Kind: Set, Path: LinkDir + path, Value: []byte(owner), Rev: Clobber}
+	step := Step{Kind: Set, Path: ctl.Links + path, Value: []byte(owner), Rev: Clobber}
 	if owner == "" {
 		step.Kind = Del
 	}
@@ -30,15 +30,15 @@ func compareOwned(t *testing.T, v View, owner string) {
 	t.Helper()
 	var walked, owned []arrival
 	var some, searched []string
-	search := Search{Glob: MustCompileGlob(LinkDir + "/e/*"), From: "1", To: "4", After: LinkDir + "/e/15"}
-	v.Walk(MustCompileGlob(LinkDir+"/**"), func(path string, value []byte, rev int64) bool {
+	search := Search{Glob: MustCompileGlob(ctl.Links + "/e/*"), From: "1", To: "4", After: ctl.Links + "/e/15"}
+	v.Walk(MustCompileGlob(ctl.Links+"/**"), func(path string, value []byte, rev int64) bool {
 		if string(value) == owner {
 			walked = append(walked, arrival{path, rev})
 		}
 		return true
 	})
 	slices.SortFunc(walked, func(a, b arrival) int { return cmp.Compare(a.rev, b.rev) })
-	for path, rev := range v.Owned(LinkDir, owner) {
+	for path, rev := range v.Owned(ctl.Links, owner) {
 		owned = append(owned, arrival{path, rev})
 	}
 	assert.Equal(t, walked, owned)
@@ -68,7 +68,7 @@ func TestOwnedMatchesWalk(t *testing.T) {
 			switch owner = fmt.Sprint("s", r.IntN(5)); r.IntN(40) {
 			case 0, 1:
 				compareOwned(t, s.View(), owner)
-				size := s.pages.owners.byDir[LinkDir].size
+				size := s.pages.owners.byDir[ctl.Links].size
 				assert.T(t, size <= 2*(100+minGone), size)
 			case 2:
 				compareOwned(t, old, owner)
@@ -91,14 +91,14 @@ func TestSearchByOwnerSkipsOtherSessions(t *testing.T) {
 		changeLink(t, s, fmt.Sprint("/e/", i), fmt.Sprint("s", i%500))
 	}
 	examined := 0
-	search := Search{Glob: MustCompileGlob(LinkDir + "/e/*"), Owner: "s7", Pass: func() { examined++ }}
+	search := Search{Glob: MustCompileGlob(ctl.Links + "/e/*"), Owner: "s7", Pass: func() { examined++ }}
 	assert.Equal(t, 2, s.View().Count(search))
 	assert.Equal(t, 2, examined)
 
-	index := s.pages.owners.byDir[LinkDir]
+	index := s.pages.owners.byDir[ctl.Links]
 	changeLink(t, s, "/e/new", "s7")
 	assert.Equal(t, 3, s.View().Count(search))
-	assert.T(t, index == s.pages.owners.byDir[LinkDir], "one change made the store read all links again")
+	assert.T(t, index == s.pages.owners.byDir[ctl.Links], "one change made the store read all links again")
 }
 
 func TestFirstPathsNeedNoWholeSort(t *testing.T) {

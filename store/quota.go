@@ -13,10 +13,8 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// QuotaDir holds the quotas. The file QuotaDir/<dir> contains the maximum size of all files below
-// /<dir>, such as 10MB. If a subdirectory has a quota too, QuotaDir/<dir> is a directory, and the limit
-// is in a file named "." inside it.
-const QuotaDir = ctl.Quotas
+// The file ctl.Quotas/<dir> has the size limit for all files below /<dir>, such as 10MB. If a subdirectory
+// has a quota too, ctl.Quotas/<dir> is a directory, and the limit is in a file named "." inside it.
 
 // MaxQuotas is the maximum number of quotas, because each adds some nanoseconds to every write. If there
 // are more quota files, only the first MaxQuotas are enforced, in the order of a walk.
@@ -48,7 +46,7 @@ func ParseSize(text []byte) (int64, error) {
 // quotas is the current size of each directory that has a limit.
 type quotas struct {
 	all   []usage
-	stale bool // a file below QuotaDir has changed since the quotas were read
+	stale bool // a file below ctl.Quotas has changed since the quotas were read
 }
 
 // usage is one quota and the size of its directory, with the links and notes about its paths: see
@@ -72,7 +70,7 @@ const (
 )
 
 func (q *quotas) addBytes(path string, more int64) {
-	q.stale = q.stale || strings.HasPrefix(path, QuotaDir+"/")
+	q.stale = q.stale || strings.HasPrefix(path, ctl.Quotas+"/")
 	if len(q.all) == 0 || more == 0 {
 		return
 	}
@@ -122,7 +120,7 @@ func (t *tree) countedQuotas(yield func(limit) bool) {
 	}
 }
 
-// readQuotas reads the files below QuotaDir into st, which is not published yet.
+// readQuotas reads the files below ctl.Quotas into st, which is not published yet.
 func (s *Store) readQuotas(st *state) {
 	had := make(map[string]usage)
 	for _, a := range st.tree.quotas.all {
@@ -131,7 +129,7 @@ func (s *Store) readQuotas(st *state) {
 
 	v := View{st: st, at: st.applied, pages: &s.pages}
 	var all []usage
-	v.Walk(compileGlob(QuotaDir+"/**"), func(file string, text []byte, _ int64) bool {
+	v.Walk(compileGlob(ctl.Quotas+"/**"), func(file string, text []byte, _ int64) bool {
 		a, ok := had[file]
 		if !ok {
 			a = s.startCounting(v, strings.Clone(file))
@@ -154,7 +152,7 @@ func (s *Store) readQuotas(st *state) {
 // startCounting starts to count the size of the directory that a quota file is for. Only one count
 // runs at a time, even if quotas are created and deleted quickly.
 func (s *Store) startCounting(v View, file string) usage {
-	dir := cmp.Or(strings.TrimSuffix(file[len(QuotaDir):], "/."), "/")
+	dir := cmp.Or(strings.TrimSuffix(file[len(ctl.Quotas):], "/."), "/")
 	a := usage{file: file, dir: dir, existing: new(atomic.Int64), existingNotes: new(atomic.Int64)}
 	a.existing.Store(uncounted)
 	go func() {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // weigh counts the size of dir again.
@@ -32,7 +34,7 @@ func (p *modelTest) compareBytes() {
 	p.quotas += len(files)
 	for i, q := range counted(p.s, len(files)) {
 		assert.Equal(p.t, files[i], q.File)
-		assert.Equal(p.t, strings.TrimSuffix(q.File, "/."), QuotaDir+q.Dir)
+		assert.Equal(p.t, strings.TrimSuffix(q.File, "/."), ctl.Quotas+q.Dir)
 		want := p.ref.weigh(q.Dir, at)
 		for _, about := range []string{"link", "unhealthy", "drained", "deleted", "link/ctl/unhealthy", "link/ctl/drained"} {
 			if dir := "/ctl/" + about + q.Dir; !strings.HasPrefix(q.Dir+"/", "/ctl/") && q.Dir != "/" && !p.ref.isFile(dir, at) {
@@ -187,17 +189,17 @@ func TestCharges(t *testing.T) {
 		m, err := EncodeTxn(c.steps)
 		assert.Equal(t, nil, err)
 		var got []string
-		for _, charge := range s.Charges(m) {
+		for _, charge := range s.dataCharges(m) {
 			got = append(got, fmt.Sprint(charge.Dir, ":", charge.Adds))
 		}
 		assert.Equal(t, c.adds, strings.Join(got, " "))
 	}
 
-	assert.Equal(t, 0, len(s.Charges(EncodeNop())))
-	assert.Equal(t, 0, len(s.Charges([]byte("?"))))
+	assert.Equal(t, 0, len(s.dataCharges(EncodeNop())))
+	assert.Equal(t, 0, len(s.dataCharges([]byte("?"))))
 	one, err := EncodeSet("/a/b/c", make([]byte, 5), Clobber)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, 3, len(s.Charges(one)))
+	assert.Equal(t, 3, len(s.dataCharges(one)))
 }
 
 func TestBounded(t *testing.T) {
@@ -253,9 +255,19 @@ func BenchmarkCharges(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if s.Bounded(1e6) {
-					s.Charges(sets[i%len(sets)])
+					s.dataCharges(sets[i%len(sets)])
 				}
 			}
 		})
 	}
+}
+
+// dataCharges returns the charges of those Claims that are for files outside of /ctl.
+func (s *Store) dataCharges(mutation []byte) (charges []Charge) {
+	for _, c := range s.Claims(mutation) {
+		if c.For == ForData {
+			charges = append(charges, c.Charge)
+		}
+	}
+	return charges
 }

@@ -364,8 +364,8 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 // cascadeDelete.
 func (w *writer) deleteLinks(seqn int64, r Range) {
 	var links []string
-	w.tree.eachFile(Range{LinkDir + strings.TrimSuffix(r.Dir, "/"), r.From, r.To}, func(link string, _ uint32) {
-		if f := w.tree.newestVersion(link[len(LinkDir):]); f.kind() == kindDel && f.seqn == seqn {
+	w.tree.eachFile(Range{ctl.Links + strings.TrimSuffix(r.Dir, "/"), r.From, r.To}, func(link string, _ uint32) {
+		if f := w.tree.newestVersion(link[len(ctl.Links):]); f.kind() == kindDel && f.seqn == seqn {
 			links = append(links, link)
 		}
 	})

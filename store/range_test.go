@@ -292,7 +292,7 @@ func TestLargeNeedsFormat(t *testing.T) {
 	}
 	many, err := EncodeTxn(steps)
 	assert.Equal(t, nil, err)
-	guarded, err := EncodeTxnAfter(Step{Kind: Check, Path: "/b", Rev: Missing}, steps)
+	guarded, err := encodeCheckedTxn(append([]Step{{Kind: Check, Path: "/b", Rev: Missing}}, steps...))
 	assert.Equal(t, nil, err)
 	var entries []Entry
 	for i, m := range [][]byte{value, values, guarded, many} {

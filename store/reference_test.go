@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // refStore is a simple reference model of the store. Each file keeps all its versions, and each
@@ -308,7 +310,7 @@ func (s *refStore) since(glob string, from, to int64) (list []Event) {
 var modelRegexps = map[string]*regexp.Regexp{}
 
 func init() {
-	for _, glob := range append(modelGlobs, QuotaDir+"/**") {
+	for _, glob := range append(modelGlobs, ctl.Quotas+"/**") {
 		modelRegexps[glob] = toRegexp(glob)
 	}
 }

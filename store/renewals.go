@@ -5,6 +5,8 @@ import (
 	"sort"
 	"strings"
 	"unsafe"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // A renewal is a mutation whose only change sets the file of a session that exists, without
@@ -32,7 +34,7 @@ const renewalsShare = 8
 
 // IsSession reports whether a path is that of a session's file.
 func IsSession(path string) bool {
-	name, ok := strings.CutPrefix(path, SessDir+"/")
+	name, ok := strings.CutPrefix(path, ctl.Sessions+"/")
 	return ok && !strings.Contains(name, "/")
 }
 
@@ -164,7 +166,7 @@ func (w *writer) putRenewal(seqn int64, rec record) (r *renewal, old *version) {
 // fn returns.
 func (v View) Sessions(fn func(*File) bool) {
 	var f File
-	v.eachLiving(SessDir+"/", SessDir+"/", func(_ string, is *version) bool {
+	v.eachLiving(ctl.Sessions+"/", ctl.Sessions+"/", func(_ string, is *version) bool {
 		if !is.isFile() {
 			return true
 		}

@@ -48,7 +48,7 @@ func filesButFormat(v View) (files []File) {
 
 // drawSessionMutation returns a random mutation. Most are renewals, or look like one.
 func drawSessionMutation(t *testing.T, rng *rand.Rand, now int64) []byte {
-	path := fmt.Sprint(SessDir, "/s", rng.IntN(1+rng.IntN(6)))
+	path := fmt.Sprint(ctl.Sessions, "/s", rng.IntN(1+rng.IntN(6)))
 	renew := Step{Kind: Set, Path: path, Value: fmt.Append(nil, now*now), Rev: Clobber}
 	recent := max(1, now-rng.Int64N(12))
 	steps := []Step{{Kind: Check, Path: path, Rev: Clobber}, renew}
@@ -69,7 +69,7 @@ func drawSessionMutation(t *testing.T, rng *rand.Rand, now int64) []byte {
 	case 9:
 		steps = []Step{{Kind: DelRange, Path: "/a", Rev: recent}, renew}
 	case 10:
-		steps = []Step{renew, overwrite(LinkDir + path)}
+		steps = []Step{renew, overwrite(ctl.Links + path)}
 	case 11:
 		renew.Persistent = true
 		steps = []Step{renew}
@@ -105,7 +105,7 @@ func (p twins) isRenewal(e Event) bool {
 	return IsSession(e.Path) && e.Writes > 1 && len(p.lean.Events(e.Seqn, e.Seqn, nil)) == 0
 }
 
-var sessionGlobs = []string{"/**", SessDir + "/*", SessDir + "/s0", SessDir + "/s5", "/a/*"}
+var sessionGlobs = []string{"/**", ctl.Sessions + "/*", ctl.Sessions + "/s0", ctl.Sessions + "/s5", "/a/*"}
 
 // drain returns all events of a watch, in small parts.
 func drain(t *testing.T, w *Watch, limit int) (events []Event) {
@@ -138,7 +138,7 @@ func TestRecentRenewalsAreExact(t *testing.T) {
 			watches = append(watches, pair)
 			pair = watches[rng.IntN(len(watches))]
 			assert.Equal(t, drain(t, pair[0], 100), drain(t, pair[1], 1+rng.IntN(4)))
-			assert.Equal(t, p.all.View().LastChange(SessDir), p.lean.View().LastChange(SessDir))
+			assert.Equal(t, p.all.View().LastChange(ctl.Sessions), p.lean.View().LastChange(ctl.Sessions))
 			assert.Equal(t, p.all.Sizes().Bytes, p.lean.Sizes().Bytes)
 		}
 
@@ -232,7 +232,7 @@ func TestRenewalsArriveInOrder(t *testing.T) {
 			}
 		})
 	}
-	mutations := [][]byte{set("/a"), set(SessDir + "/s"), set(SessDir + "/s")}
+	mutations := [][]byte{set("/a"), set(ctl.Sessions + "/s"), set(ctl.Sessions + "/s")}
 	for rev := int64(2); rev <= last; rev += 2 {
 		s.Apply([]Entry{{rev, mutations[rev%3]}, {rev + 1, mutations[(rev+1)%3]}}, rev+1, nil)
 	}
@@ -248,7 +248,7 @@ func TestRenewalModes(t *testing.T) {
 		watches = append(watches, w)
 	}
 	for range 5 {
-		commit(t, s, overwrite(SessDir+"/s"))
+		commit(t, s, overwrite(ctl.Sessions+"/s"))
 	}
 	assert.Equal(t, []int64{2, 5, 6}, seqnsOf(drain(t, watches[0], 9)))
 	assert.Equal(t, []int64{2}, seqnsOf(drain(t, watches[1], 9)))
@@ -262,13 +262,13 @@ func TestRenewalModes(t *testing.T) {
 
 // A watch of one session finds its renewals among many others, also across the end of the session.
 func TestWatchOfOneSessionAmongMany(t *testing.T) {
-	s, path := storeOfFormat(t, Config{}, RenewalsFormat), SessDir+"/s"
+	s, path := storeOfFormat(t, Config{}, RenewalsFormat), ctl.Sessions+"/s"
 	var want []int64
 	for _, step := range []Step{overwrite(path), overwrite(path), {Kind: Del, Path: path, Rev: Clobber},
 		overwrite(path), overwrite(path), overwrite(path)} {
 		want = append(want, commit(t, s, step))
 		for range 2 * fewRenewals {
-			commit(t, s, overwrite(SessDir+"/other"))
+			commit(t, s, overwrite(ctl.Sessions+"/other"))
 		}
 	}
 	for i, rev := range want {
@@ -289,9 +289,9 @@ func TestLastChangeOfSessions(t *testing.T) {
 				v, err := p.lean.At(rev)
 				assert.Equal(t, nil, err)
 				exact, _ := p.all.At(rev)
-				least, _ := v.lastChangeOfFiles(SessDir, math.MaxInt64) // lacks old deletions
-				got := v.LastChange(SessDir)
-				assert.T(t, least <= got && got <= exact.LastChange(SessDir), seed, rev, least, got)
+				least, _ := v.lastChangeOfFiles(ctl.Sessions, math.MaxInt64) // lacks old deletions
+				got := v.LastChange(ctl.Sessions)
+				assert.T(t, least <= got && got <= exact.LastChange(ctl.Sessions), seed, rev, least, got)
 			}
 		}
 	}
@@ -301,28 +301,28 @@ func TestLastChangeOfSessions(t *testing.T) {
 func TestLastChangeOfManySessions(t *testing.T) {
 	s := storeOfFormat(t, Config{}, RenewalsFormat)
 	for i := range 2 * fewChanges {
-		commit(t, s, overwrite(fmt.Sprint(SessDir, "/s", i)))
+		commit(t, s, overwrite(fmt.Sprint(ctl.Sessions, "/s", i)))
 	}
-	renewed := commit(t, s, overwrite(SessDir+"/s0"))
-	assert.T(t, s.View().KnowsLastChange(SessDir))
-	assert.Equal(t, renewed, s.View().LastChange(SessDir))
+	renewed := commit(t, s, overwrite(ctl.Sessions+"/s0"))
+	assert.T(t, s.View().KnowsLastChange(ctl.Sessions))
+	assert.Equal(t, renewed, s.View().LastChange(ctl.Sessions))
 
 	r, err := s.Replay(Config{})
 	assert.Equal(t, nil, err)
 	s.View().Sessions(func(f *File) bool { return r.SetSession(f) == nil })
 	replayed, err := r.Store(renewed, renewed)
 	assert.Equal(t, nil, err)
-	assert.T(t, replayed.View().KnowsLastChange(SessDir))
-	assert.Equal(t, renewed, replayed.View().LastChange(SessDir))
+	assert.T(t, replayed.View().KnowsLastChange(ctl.Sessions))
+	assert.Equal(t, renewed, replayed.View().LastChange(ctl.Sessions))
 }
 
 func TestOldestSessionAfterRenewals(t *testing.T) {
 	s := storeOfFormat(t, Config{}, RenewalsFormat)
 	const sessions = 2 * fewFiles
 	for i := range 2 * sessions {
-		commit(t, s, overwrite(fmt.Sprint(SessDir, "/", i%sessions)))
+		commit(t, s, overwrite(fmt.Sprint(ctl.Sessions, "/", i%sessions)))
 		files := 0
-		s.View().Oldest(SessDir, func(string, int64) bool { files++; return true })
+		s.View().Oldest(ctl.Sessions, func(string, int64) bool { files++; return true })
 		assert.Equal(t, min(i+1, sessions), files)
 	}
 }
@@ -367,10 +367,10 @@ func storeAt(t *testing.T, v View) *Store {
 
 func TestSetSessionRefusesOtherFiles(t *testing.T) {
 	s := storeOfFormat(t, Config{}, RenewalsFormat)
-	rev := commit(t, s, overwrite(SessDir+"/s"), overwrite("/a"))
+	rev := commit(t, s, overwrite(ctl.Sessions+"/s"), overwrite("/a"))
 	for _, f := range []File{
-		{Path: "/a", Rev: rev}, {Path: SessDir + "/missing", Rev: rev},
-		{Path: SessDir + "/s"}, {Path: SessDir + "/s", Rev: rev + 1},
+		{Path: "/a", Rev: rev}, {Path: ctl.Sessions + "/missing", Rev: rev},
+		{Path: ctl.Sessions + "/s"}, {Path: ctl.Sessions + "/s", Rev: rev + 1},
 	} {
 		r, _ := s.Replay(Config{})
 		_ = r.SetSession(&f) // its error is final
@@ -382,7 +382,7 @@ func TestSetSessionRefusesOtherFiles(t *testing.T) {
 // A recovered cluster can have an earlier or a later renewal of a session. The history stays.
 func TestSuccessorWithOtherRenewals(t *testing.T) {
 	s := storeOfFormat(t, Config{}, RenewalsFormat)
-	earlier, later := SessDir+"/earlier", SessDir+"/later"
+	earlier, later := ctl.Sessions+"/earlier", ctl.Sessions+"/later"
 	commit(t, s, overwrite(earlier), overwrite(later))
 	commit(t, s, overwrite(earlier))
 	commit(t, s, overwrite("/a"))
@@ -413,7 +413,7 @@ func TestHistoryHoldsAnHourOfAFleet(t *testing.T) {
 	s := storeOfFormat(t, Config{}, Format)
 	var renewals [][]byte
 	for i := range sessions {
-		renewals = append(renewals, set(fmt.Sprintf("%s/%016d", SessDir, i)))
+		renewals = append(renewals, set(fmt.Sprintf("%s/%016d", ctl.Sessions, i)))
 	}
 
 	var entries []Entry

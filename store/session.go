@@ -6,13 +6,6 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// The directories of sessions.
-const (
-	SessDir = ctl.Sessions // SessDir/<session>: a live session
-	GoneDir = ctl.Ended    // GoneDir/<session>: an ended session whose files are not all deleted yet
-	LinkDir = ctl.Links    // LinkDir/<path>: the session or the TTL of the ephemeral file /<path>
-)
-
 // cascade makes the bookkeeping changes that follow from the change o, such as deleting a deleted file's
 // link. They get the same revision as o, seqn.
 func (w *writer) cascade(seqn int64, o op) {
@@ -29,7 +22,7 @@ func (w *writer) cascade(seqn int64, o op) {
 
 // cascadeDelete makes the bookkeeping changes that follow from a deletion. It does nothing unless o
 // deleted a file at seqn. The link of an ephemeral file is deleted, so that the session does not own a
-// later file at that path. If the file was a session, a note in GoneDir says that it ended, so that a
+// later file at that path. If the file was a session, a note in ctl.Ended says that it ended, so that a
 // new session with the same name does not inherit its files.
 func (w *writer) cascadeDelete(seqn int64, o op) {
 	if v := w.tree.newestVersion(o.path); v == nil || v.seqn != seqn || v.kind() != kindDel {
@@ -38,18 +31,18 @@ func (w *writer) cascadeDelete(seqn int64, o op) {
 	w.deleteLink(seqn, o.path)
 	w.markDeletion(seqn, parentDir(o.path))
 	if IsSession(o.path) {
-		w.cascadeChange(seqn, kindSet, GoneDir+strings.TrimPrefix(o.path, SessDir))
+		w.cascadeChange(seqn, kindSet, ctl.Ended+strings.TrimPrefix(o.path, ctl.Sessions))
 	}
 }
 
 // deleteLink deletes the link of the file at path, if it has one.
 func (w *writer) deleteLink(seqn int64, path string) {
-	if !w.tree.newestVersion(LinkDir).isDir() {
+	if !w.tree.newestVersion(ctl.Links).isDir() {
 		return
 	}
-	w.link = append(append(w.link[:0], LinkDir...), path...)
+	w.link = append(append(w.link[:0], ctl.Links...), path...)
 	if w.tree.newestVersion(asString(w.link)).isFile() {
-		w.cascadeChange(seqn, kindDel, LinkDir+path)
+		w.cascadeChange(seqn, kindDel, ctl.Links+path)
 	}
 }
 
@@ -86,17 +79,17 @@ type SessionFiles struct {
 	links    map[string]string // maps the path of a file to its session or TTL
 }
 
-// Note records a file in SessDir, GoneDir or LinkDir, and ignores all others. Call it for all these
-// files of the tree before the first call of Has.
+// Note records a file in ctl.Sessions, ctl.Ended or ctl.Links, and ignores all others. Call it for all
+// these files of the tree before the first call of Has.
 func (s *SessionFiles) Note(path string, value []byte) {
 	if s.links == nil {
 		s.links, s.sessions = make(map[string]string), make(map[string]bool)
 	}
 	switch dir, name := ctl.CutTop(path); {
 	case name == "":
-	case dir == LinkDir:
+	case dir == ctl.Links:
 		s.links["/"+name] = string(value)
-	case dir == SessDir, dir == GoneDir:
+	case dir == ctl.Sessions, dir == ctl.Ended:
 		s.sessions[name] = true
 	}
 }

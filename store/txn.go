@@ -76,16 +76,11 @@ func EncodeTxn(steps []Step) ([]byte, error) {
 	if len(steps) == 0 || len(steps) > MaxSteps {
 		return nil, fmt.Errorf("%w: %d", ErrTxnSteps, len(steps))
 	}
-	return EncodeCheckedTxn(steps)
-}
-
-// EncodeTxnAfter is like EncodeTxn, but prepends one more step. The slice steps may be empty.
-func EncodeTxnAfter(first Step, steps []Step) ([]byte, error) {
-	return EncodeCheckedTxn(append([]Step{first}, steps...))
+	return encodeCheckedTxn(steps)
 }
 
 // MaxChecks is the number of checks that a node may add to a client's transaction beyond the usual limit
-// on steps: see EncodeCheckedTxn.
+// on steps: see encodeCheckedTxn.
 const MaxChecks = 16
 
 // maxStepsIn returns the maximum number of steps in a mutation of the given format, including the checks
@@ -95,15 +90,15 @@ func maxStepsIn(format int) int {
 	case 0:
 		return MaxStepsOfFormat0
 	case 1:
-		return MaxSteps + 1 // room for the step that EncodeTxnAfter adds
+		return MaxSteps + 1 // room for one check that a node adds
 	}
 	return MaxSteps + MaxChecks
 }
 
-// EncodeCheckedTxn is like EncodeTxn, but has room for MaxChecks more steps, which a node adds as checks
+// encodeCheckedTxn is like EncodeTxn, but has room for MaxChecks more steps, which a node adds as checks
 // to a client's steps. With more than MaxSteps+1 steps, the transaction needs format 2. It gets the
 // lowest format that it can have.
-func EncodeCheckedTxn(steps []Step) ([]byte, error) { return encodeTxnWithHead(nil, steps) }
+func encodeCheckedTxn(steps []Step) ([]byte, error) { return encodeTxnWithHead(nil, steps) }
 
 // encodeTxnWithHead returns a copy of head, followed by the transaction.
 func encodeTxnWithHead(head []byte, steps []Step) ([]byte, error) {

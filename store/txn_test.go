@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -30,16 +31,16 @@ func (p *modelTest) crowdedPath() string {
 
 	switch p.r.IntN(9) {
 	case 0, 1:
-		return SessDir + path
+		return ctl.Sessions + path
 	case 2:
-		return GoneDir + path
+		return ctl.Ended + path
 	case 3, 4:
-		return LinkDir + path
+		return ctl.Links + path
 	case 8:
 		return "/ctl/deleted" + strings.TrimSuffix(parentDir(path), "/") + "/-"
 	case 5:
 		return []string{
-			SessDir, GoneDir, LinkDir, "/ctl", "/ctl/err", LinkDir + LinkDir + path, LinkDir + SessDir + path,
+			ctl.Sessions, ctl.Ended, ctl.Links, "/ctl", "/ctl/err", ctl.Links + ctl.Links + path, ctl.Links + ctl.Sessions + path,
 		}[p.r.IntN(7)]
 	}
 	return path
@@ -332,7 +333,7 @@ func TestCheckedTxn(t *testing.T) {
 	}
 
 	for checks, format := range map[int]int{0: 1, 1: 1, 2: 2, MaxChecks: 2} {
-		m, err := EncodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, checks), steps...))
+		m, err := encodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, checks), steps...))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, format, FormatOf(m), checks)
 		got, err := DecodeSteps(m)
@@ -340,8 +341,8 @@ func TestCheckedTxn(t *testing.T) {
 		assert.Equal(t, checks+MaxSteps, len(got))
 	}
 
-	_, err := EncodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, MaxChecks+1), steps...))
+	_, err := encodeCheckedTxn(append(slices.Repeat([]Step{{Kind: Check, Path: "/c"}}, MaxChecks+1), steps...))
 	assert.T(t, errors.Is(err, ErrTxnSteps), err)
-	m, err := EncodeCheckedTxn(append([]Step{{Kind: Check, Path: "/c"}, {Kind: Check, Path: "/d"}}, steps[:3]...))
+	m, err := encodeCheckedTxn(append([]Step{{Kind: Check, Path: "/c"}, {Kind: Check, Path: "/d"}}, steps[:3]...))
 	assert.T(t, err == nil && FormatOf(m) == 0, err)
 }

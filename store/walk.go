@@ -13,7 +13,7 @@ type Search struct {
 	// everything below those entries. An empty To means no upper limit.
 	From, To string
 	After    string // the search starts after this path, which need not exist
-	// Owner, if set, restricts Search and Count to the files below LinkDir that name this session. The
+	// Owner, if set, restricts Search and Count to the files below ctl.Links that name this session. The
 	// links of other sessions cost nothing.
 	Owner string
 	// Enter, if set, is asked about each directory. If it returns false, the search skips the directory
@@ -47,11 +47,6 @@ func (v View) Walk(g Glob, fn func(path string, value []byte, rev int64) bool) {
 	v.walkMatches(Search{Glob: g}, "", func(path string, f *version) bool {
 		return fn(path, f.record().value(), f.seqn)
 	})
-}
-
-// WalkAfter is like Walk, but starts after the given path, which need not exist.
-func (v View) WalkAfter(g Glob, after string, fn func(path string, value []byte, rev int64) bool) {
-	v.Search(Search{Glob: g, After: after}, func(f *File) bool { return fn(f.Path, f.Value, f.Rev) })
 }
 
 // WalkAt returns the match number offset, from 0, in the order of Walk. Reading all matches one by

@@ -1,5 +1,7 @@
 package store
 
+import "github.com/ha/doozer/internal/ctl"
+
 // This file lets a watch follow the list of renewals, next to the history: see renewals.go. A
 // renewal has a revision of its own, so Next merges both by revision.
 
@@ -31,7 +33,7 @@ func (s revSpan) isEmpty() bool { return s.from >= s.to }
 // renewalsFor returns the past revisions that a new watch of g, starting at the given revision, has to
 // search for renewals of sessions. The span is empty if g cannot match a session's file.
 func (st *state) renewalsFor(g Glob, from int64) revSpan {
-	if some, _ := g.Below(SessDir); some && from <= st.rev && len(st.hist.renewals.entries) > 0 {
+	if some, _ := g.Below(ctl.Sessions); some && from <= st.rev && len(st.hist.renewals.entries) > 0 {
 		return revSpan{from, st.rev + 1}
 	}
 	return revSpan{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -370,7 +371,7 @@ func TestWatchUntilStopsSearchingAfterItsEnd(t *testing.T) {
 	for i := range 100 {
 		changeLink(t, s, fmt.Sprint("/e/", i), "s")
 	}
-	w, err := s.WatchUntil(MustCompileGlob(LinkDir+"/e/*"), first, first+1)
+	w, err := s.WatchUntil(MustCompileGlob(ctl.Links+"/e/*"), first, first+1)
 	assert.Equal(t, nil, err)
 	defer w.Close()
 	events, err := w.Next(nil, 1)

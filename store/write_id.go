@@ -90,11 +90,11 @@ func Identify(mutation []byte, id *WriteID) []byte {
 	return bytes.Join([][]byte{head, mutation}, nil) // Join avoids zeroing the new memory first
 }
 
-// EncodeIdentifiedTxn combines EncodeCheckedTxn and Identify, and copies the values only once. id may be
+// EncodeIdentifiedTxn combines encodeCheckedTxn and Identify, and copies the values only once. id may be
 // zero.
 func EncodeIdentifiedTxn(steps []Step, id *WriteID) ([]byte, error) {
 	if id.IsZero() {
-		return EncodeCheckedTxn(steps)
+		return encodeCheckedTxn(steps)
 	}
 	return encodeTxnWithHead(id.appendTo(make([]byte, 0, idLen)), steps)
 }

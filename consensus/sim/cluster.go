@@ -49,9 +49,6 @@ type Cluster struct {
 
 // newCluster returns a cluster without nodes.
 func newCluster(p Params) *Cluster {
-	if p.ReadLease == 0 {
-		p.ReadLease = p.Lease
-	}
 	return &Cluster{
 		p:    p,
 		rand: rand.New(rand.NewPCG(p.Seed, 2)),

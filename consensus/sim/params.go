@@ -74,9 +74,6 @@ type Params struct {
 	PHeldBack float64 // the probability that an operation goes to a node with a fault
 	MaxSteps  int     // without ticks; more of them mean that messages multiply; 0: no limit
 	Quiet     bool    // at the end, check that the log does not grow without load
-
-	// Lease is the earlier name of ReadLease, and counts if that is 0.
-	Lease int64
 }
 
 // always is a LeaseIdle with which members request read leases all the time.

@@ -164,7 +164,7 @@ func (t *Tracker) wakeUpTo(rev int64) {
 func (t *Tracker) IsOn() bool { return t != nil && t.isOn.Load() }
 
 // ByDefault reports whether the cluster is in the durable mode: writes wait until they are durable, and
-// reads show only durable states. Status files are exceptions: see NeedOf and SeesAll.
+// reads show only durable states. Status files are exceptions: see needOfMutation and SeesAll.
 func (t *Tracker) ByDefault() bool { return t != nil && t.byDefault.Load() }
 
 // Rev returns the durable revision. A durable write is answered when Rev has reached the revision

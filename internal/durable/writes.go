@@ -31,7 +31,7 @@ func (t *Tracker) NeedOfWrite(mutation []byte, toDisk bool) (Need, error) {
 	case !on:
 		return ByMode, nil
 	}
-	return NeedOf(t.store.View(), mutation), nil
+	return needOfMutation(t.store.View(), mutation), nil
 }
 
 // NeedOfRepeat returns the Need of a write that a client has sent again. The argument need is
@@ -51,12 +51,12 @@ func (t *Tracker) MustWait(n Need, result error) bool {
 	return n == OnDisk && result == nil || n != AtOnce && t.ByDefault()
 }
 
-// NeedOf returns when the client of a mutation may get its answer. v is the present tree.
+// needOfMutation returns when the client of a mutation may get its answer. v is the present tree.
 //
 // The creation and the deletion of a session, or of a file that it owns, are OnDisk in both modes,
 // because other clients rely on them: of two clients that want a lock, the cluster has told one that it
 // has it. After an outage the cluster must not tell the other one the same.
-func NeedOf(v store.View, mutation []byte) Need {
+func needOfMutation(v store.View, mutation []byte) Need {
 	need, changes, creates := AtOnce, false, false
 	store.EachChange(mutation, func(s store.Step) bool {
 		changes = true

@@ -67,7 +67,7 @@ func TestNeedOf(t *testing.T) {
 				m, err = store.EncodeTxn(steps)
 				assert.Equal(t, nil, err)
 			}
-			assert.Equal(t, need, NeedOf(v, m), fmt.Sprintf("%+v", steps))
+			assert.Equal(t, need, needOfMutation(v, m), fmt.Sprintf("%+v", steps))
 		}
 	}
 }

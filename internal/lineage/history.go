@@ -28,7 +28,7 @@ type History struct {
 }
 
 // HistoryFiles are the paths of the files that ParseHistory reads.
-var HistoryFiles = slices.Concat(Files, []string{ctl.Name, ctl.Continues, ctl.Restored, ctl.Inherited})
+var HistoryFiles = slices.Concat(descentFiles, []string{ctl.Name, ctl.Continues, ctl.Restored, ctl.Inherited})
 
 // bootRevs is the maximum number of revisions that a restored cluster uses before it has written
 // ctl.Name and ctl.Origin. The source cluster's last revision is much further below those writes.

@@ -43,8 +43,8 @@ type Cluster struct {
 	Serves     bool
 }
 
-// Files are the paths of the files that Parse reads.
-var Files = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
+// descentFiles are the paths of the files that Parse reads.
+var descentFiles = []string{ctl.ID, ctl.Origin, ctl.Begun, ctl.Lost}
 
 // Parse reads a Cluster from the files of its tree. get returns a file's value and revision, or revision
 // 0 if the file is missing.

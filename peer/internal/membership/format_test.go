@@ -84,7 +84,7 @@ func TestNextFormat(t *testing.T) {
 	put(ctl.Format, "2")
 	lower, err := store.EncodeSet(ctl.Format, []byte("1"), store.Clobber)
 	assert.Equal(t, nil, err)
-	guarded, added, err := GuardWrite(st.View(), lower)
+	guarded, added, err := guardWrite(st.View(), lower)
 	assert.T(t, added && err == nil, err)
 	steps, err := store.DecodeSteps(guarded)
 	assert.Equal(t, nil, err)

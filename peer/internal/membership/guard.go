@@ -37,9 +37,9 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be dele
 var ErrFixedName = errors.New("a cluster keeps its name: after the next restart of the nodes, " +
 	"running programs would take them for another cluster, and never connect again")
 
-// Each write of a client to a file below /ctl that concerns the members passes GuardWrite:
+// Each write of a client to a file below /ctl that concerns the members passes guardWrite:
 //
-//   - Only the members may write some files. They use Node.WriteChecked, which skips GuardWrite.
+//   - Only the members may write some files. They use Node.WriteChecked, which skips guardWrite.
 //   - A change of the lease also records the previous lease in the history.
 //   - A write that would lower the format of mutations keeps the present format.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
@@ -48,12 +48,12 @@ var ErrFixedName = errors.New("a cluster keeps its name: after the next restart 
 //     transaction which fails if the journal groups or the members have changed since: see
 //     membersChecks.
 
-// GroupsError says why the members cannot change yet.
-type GroupsError struct {
+// groupsError says why the members cannot change yet.
+type groupsError struct {
 	Next recovery.Step // recovery.AddGroup or Wait: the step to take first; or Refuse
 }
 
-func (e *GroupsError) Error() string {
+func (e *groupsError) Error() string {
 	if e.Next.Do == recovery.AddGroup {
 		return "recovery is on, and a quorum of the journals " + e.Next.Groups[0].String() +
 			" must have the change to " + e.Next.Groups[1].String() + " on disk first" +
@@ -62,11 +62,11 @@ func (e *GroupsError) Error() string {
 	return "recovery is on: " + e.Next.Why
 }
 
-// GuardWrite returns the mutation to propose instead of that of a client, or why the client cannot
-// write this, or not yet: a *GroupsError, *formatFileError or *membersFileError, or errNoMode. Most
+// guardWrite returns the mutation to propose instead of that of a client, or why the client cannot
+// write this, or not yet: a *groupsError, *formatFileError or *membersFileError, or errNoMode. Most
 // mutations stay as they are. Otherwise added is true, and the new steps follow the mutation's own
-// steps. If a new step fails, the tree has changed since v: call GuardWrite again.
-func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
+// steps. If a new step fails, the tree has changed since v: call guardWrite again.
+func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
 	if !store.MayChangeAny(mutation, isGuarded) {
 		return mutation, false, nil
 	}
@@ -82,7 +82,7 @@ func GuardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		return nil, false, err
 	}
 	if first, rev := leases.Announce(v, steps); recovery.IsOn(v) && (first != nil || rev > recovery.Durable(v)) {
-		return nil, false, &GroupsError{
+		return nil, false, &groupsError{
 			recovery.Step{
 				Do:  recovery.Wait,
 				Why: "a quorum of the journals must have the longer lease on disk first",
@@ -117,7 +117,7 @@ func fieldsOfChange(steps []store.Step) []byte {
 	return nil
 }
 
-// isGuarded reports whether GuardWrite may have to change or refuse a write to a file.
+// isGuarded reports whether guardWrite may have to change or refuse a write to a file.
 func isGuarded(path string) bool {
 	if !ctl.Contains(path) {
 		return false
@@ -153,7 +153,7 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 	return nil
 }
 
-// checkMembers returns a *GroupsError unless the journal groups allow the members after some steps.
+// checkMembers returns a *groupsError unless the journal groups allow the members after some steps.
 func checkMembers(v store.View, steps []store.Step) error {
 	s := statusOf(v)
 	ids, journals := membersAfter(v, steps)
@@ -171,7 +171,7 @@ func checkMembers(v store.View, steps []store.Step) error {
 		next = s.Remove(journals, slotsAfter(v, steps))
 	}
 	if next.Do != recovery.Nothing {
-		return &GroupsError{next}
+		return &groupsError{next}
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func namesMembers(path string) bool {
 }
 
 // IsConfiguration reports whether recovery is on, and a file helps to define the members or their
-// journals. Such a file is not deleted when its session or TTL ends: GuardWrite may refuse the deletion,
+// journals. Such a file is not deleted when its session or TTL ends: guardWrite may refuse the deletion,
 // and the cleanup would then never finish.
 func IsConfiguration(v store.View, path string) bool { return namesMembers(path) && recovery.IsOn(v) }
 

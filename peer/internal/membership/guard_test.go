@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// guardedTree applies the writes of clients as GuardWrite returns them.
+// guardedTree applies the writes of clients as guardWrite returns them.
 type guardedTree struct {
 	t  *testing.T
 	st *store.Store
@@ -39,7 +39,7 @@ func (g *guardedTree) apply(mutation []byte) error {
 func (g *guardedTree) write(s store.Step) error {
 	m, err := store.EncodeStep(&s)
 	assert.Equal(g.t, nil, err)
-	guarded, _, err := GuardWrite(g.st.View(), m)
+	guarded, _, err := guardWrite(g.st.View(), m)
 	if err != nil {
 		return err
 	}
@@ -108,17 +108,17 @@ func TestLeaseIsNoted(t *testing.T) {
 		{Kind: store.Set, Path: ctl.Sessions + "/s", Rev: store.Clobber},
 	})
 	assert.Equal(t, nil, err)
-	same, _, err := GuardWrite(g.st.View(), renewal)
+	same, _, err := guardWrite(g.st.View(), renewal)
 	assert.T(t, err == nil && &same[0] == &renewal[0])
 	assert.Equal(t, nil, g.del(ctl.Lease))
 	assert.Equal(t, "20s 2\n6s", g.file(ctl.LeaseHistory))
 
 	// A change by another client at the same time makes this one fail. ChangeMembers tries again.
-	m, _, err := GuardWrite(g.st.View(), mustEncode(t, ctl.Lease, "1s"))
+	m, _, err := guardWrite(g.st.View(), mustEncode(t, ctl.Lease, "1s"))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, g.set(ctl.Lease, "30s"))
 	assert.Equal(t, errChanged, ownError(g.apply(m), mustEncode(t, ctl.Lease, "1s")))
-	m, _, err = GuardWrite(g.st.View(), mustEncode(t, ctl.Lease, "30s"))
+	m, _, err = guardWrite(g.st.View(), mustEncode(t, ctl.Lease, "30s"))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, g.set(ctl.Lease, "2s"))
 	assert.Equal(t, errChanged, ownError(g.apply(m), mustEncode(t, ctl.Lease, "30s")))
@@ -130,7 +130,7 @@ func TestLongerLeaseIsOnDiskFirst(t *testing.T) {
 	g := newGuardedTree(t, ctl.ID, "ID", ctl.Journals, "J", ctl.Begun, "ID ID 1")
 	assert.Equal(t, nil, g.set(ctl.Lease, "2s"))
 	step := store.Step{Kind: store.Set, Path: ctl.Lease, Value: []byte("20s"), Rev: store.Clobber}
-	var late *GroupsError
+	var late *groupsError
 	assert.T(t, errors.As(g.write(step), &late))
 	first, _ := leases.Announce(g.st.View(), []store.Step{step})
 	m, err := store.EncodeTxn(first)
@@ -162,7 +162,7 @@ func treeOfMembers(t *testing.T, journals string) *guardedTree {
 func TestOnlyDeletedSlotsShrinkGroups(t *testing.T) {
 	g, id := treeOfMembers(t, "A B C D"), strings.Repeat("D", 16)
 	stepFor := func(err error) recovery.Do {
-		late, ok := errors.AsType[*GroupsError](err)
+		late, ok := errors.AsType[*groupsError](err)
 		assert.T(t, ok, err)
 		return late.Next.Do
 	}
@@ -211,14 +211,14 @@ func TestConcurrentChangesOfMembers(t *testing.T) {
 				for i, steps := range order {
 					own[i], err = store.EncodeTxn(steps)
 					assert.Equal(t, nil, err)
-					guarded[i], _, err = GuardWrite(g.st.View(), own[i])
+					guarded[i], _, err = guardWrite(g.st.View(), own[i])
 					assert.Equal(t, nil, err)
 				}
 
 				assert.Equal(t, nil, g.apply(guarded[0]))
 				assert.Equal(t, errChanged, ownError(g.apply(guarded[1]), own[1]))
-				_, _, err = GuardWrite(g.st.View(), own[1])
-				assert.T(t, errors.As(err, new(*GroupsError)), err)
+				_, _, err = guardWrite(g.st.View(), own[1])
+				assert.T(t, errors.As(err, new(*groupsError)), err)
 			})
 		}
 	}

@@ -290,14 +290,14 @@ func (k *Keeper) Reason() string {
 	return why
 }
 
-// IsGuarded reports whether a client's mutation has to pass ChangeMembers, because GuardWrite
+// IsGuarded reports whether a client's mutation has to pass ChangeMembers, because guardWrite
 // refuses it or adds steps.
 func (k *Keeper) IsGuarded(mutation []byte) bool {
-	_, added, err := GuardWrite(k.Store.View(), mutation)
+	_, added, err := guardWrite(k.Store.View(), mutation)
 	return err != nil || added
 }
 
-// ChangeMembers carries out a client's mutation that GuardWrite refuses or adds checks to, such as a
+// ChangeMembers carries out a client's mutation that guardWrite refuses or adds checks to, such as a
 // change of the members. It first adds a journal group if that is necessary, and waits until the
 // journals have it on disk. It returns the revision of the mutation. Errors of the store refer to the
 // mutation itself, not to the added checks. The function write proposes the mutation with those checks,
@@ -307,13 +307,13 @@ func (k *Keeper) ChangeMembers(
 ) (int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, groupsWait, errGroupsWait)
 	defer cancel()
-	var late *GroupsError
+	var late *groupsError
 	for {
 		c, ok := k.Node.Cluster(ctx)
 		if !ok {
 			return 0, lateError(ctx, late)
 		}
-		guarded, _, err := GuardWrite(c.View, mutation)
+		guarded, _, err := guardWrite(c.View, mutation)
 		if err == nil {
 			rev, err := write(ctx, guarded)
 			if err = ownError(err, mutation); !errors.Is(err, errChanged) {
@@ -330,14 +330,14 @@ func (k *Keeper) ChangeMembers(
 }
 
 // prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the
-// format, after GuardWrite has returned the error refused for it. If the mutation cannot succeed later,
+// format, after guardWrite has returned the error refused for it. If the mutation cannot succeed later,
 // prepareChange returns the mutation's error, and the revision at which it fails.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
 	if format, ok := errors.AsType[*formatFileError](refused); ok && format.wanted > 0 {
 		return 0, k.RaiseFormat(ctx, format.wanted)
 	}
 
-	late, ok := errors.AsType[*GroupsError](refused)
+	late, ok := errors.AsType[*groupsError](refused)
 	if !ok || late.Next.Do == recovery.Refuse {
 		return 0, refused
 	}
@@ -368,21 +368,21 @@ var (
 )
 
 // lateError returns why a change of the members did not happen before ctx ended.
-func lateError(ctx context.Context, late *GroupsError) error {
+func lateError(ctx context.Context, late *groupsError) error {
 	if late != nil && errors.Is(context.Cause(ctx), errGroupsWait) {
 		return late
 	}
 	return context.Cause(ctx)
 }
 
-// ownError returns the error that a mutation would have without the checks that GuardWrite has
+// ownError returns the error that a mutation would have without the checks that guardWrite has
 // added, or errChanged if one of these has failed.
 func ownError(err error, mutation []byte) error {
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok {
 		return err
 	}
-	own, _ := store.DecodeSteps(mutation) // cannot fail: GuardWrite has decoded the mutation
+	own, _ := store.DecodeSteps(mutation) // cannot fail: guardWrite has decoded the mutation
 	if at.Step >= len(own) {
 		return errChanged
 	}

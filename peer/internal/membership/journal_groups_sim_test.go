@@ -613,7 +613,7 @@ func TestClientsChangeMembers(t *testing.T) {
 		none := w.start("")
 		time.Sleep(time.Second)
 		err := set(none.k.Me.ID, store.Clobber)
-		var late *GroupsError
+		var late *groupsError
 		assert.T(t, errors.As(err, &late), err)
 		assert.T(t, strings.Contains(err.Error(), "no journal"), err)
 	}, "A", "B", "C")

@@ -44,7 +44,7 @@ func (k *Keeper) replaceMember(ctx context.Context, id consensus.ID) bool {
 // does not wait for the journals, so a member that stops can choose again after each step.
 func (k *Keeper) advanceChange(ctx context.Context, v store.View, change spareChange) error {
 	steps := replacement(v, change)
-	late, ok := errors.AsType[*GroupsError](checkMembers(v, steps))
+	late, ok := errors.AsType[*groupsError](checkMembers(v, steps))
 	switch {
 	case ok && late.Next.Do == recovery.AddGroup:
 		return k.takeGroupsStep(ctx, v, late.Next, "")

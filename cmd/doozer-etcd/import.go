@@ -86,6 +86,9 @@ func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logg
 	}
 
 	defer c.Close()
+	if err := checkNode(ctx, c); err != nil {
+		return err
+	}
 	if opt.durable {
 		c = c.Durable()
 	}

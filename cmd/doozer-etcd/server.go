@@ -29,6 +29,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
@@ -138,6 +139,7 @@ type server struct {
 	shared   *keyspace.Shared
 	times    keyspace.Timeline
 	majority *majority
+	oldNodes oldNodes
 	// siblings finds the URLs of other nodes' gateways. It is set only if a node has started this program
 	// without -advertise.
 	siblings *siblings
@@ -316,10 +318,14 @@ func (s *server) client() (*client.Client, error) {
 	return s.keys.Client, nil
 }
 
-// rev returns the revision of the cluster. Without the option client.Local, a quorum has to answer.
+// rev returns the revision of the cluster. Without the option client.Local, a quorum has to answer. It
+// fails at a node whose release is not supported, so that the health checks fail there.
 func (s *server) rev(ctx context.Context, opts ...client.ReadOption) (int64, error) {
 	c, err := s.client()
 	if err != nil {
+		return 0, err
+	}
+	if err := s.oldNodes.check(ctx, c); err != nil {
 		return 0, err
 	}
 	return c.Rev(ctx, opts...)
@@ -342,11 +348,17 @@ func (s *server) connect(ctx context.Context) error {
 	}
 
 	s.keys = &keyspace.Store{Client: c, Dir: keyspace.Dir(s.opt.dir)}
-	err = s.keys.Open(ctx)
+	open := func() error {
+		if err := s.keys.Open(ctx); err != nil {
+			return err
+		}
+		return s.oldNodes.follow(ctx, c)
+	}
+	err = open()
 	for ctx.Err() == nil && keyspace.IsTemporary(err) && !errors.Is(err, client.ErrPermission) {
 		s.notice("the cluster has no quorum yet", err)
 		wait.Sleep(ctx, noticeAfter)
-		err = s.keys.Open(ctx)
+		err = open()
 	}
 	if err != nil {
 		c.Close()
@@ -354,15 +366,35 @@ func (s *server) connect(ctx context.Context) error {
 	return err
 }
 
-// dial waits until a node answers, and logs at growing intervals why none does.
+// dial waits until a node of a supported release answers, and logs at growing intervals why none does.
 func (s *server) dial(ctx context.Context) (*client.Client, error) {
 	for within := noticeAfter; ; within = min(3*within, noticeEvery) {
 		limited, cancel := context.WithTimeout(ctx, within)
-		c, err := s.opt.clientConfig(s.log).Dial(limited, s.opt.cluster)
+		c, err := s.dialSupported(limited)
 		cancel()
-		if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() != nil {
+		switch {
+		case ctx.Err() != nil:
+			return c, err
+		case errors.As(err, new(*supported.TooOldError)):
+			s.notice("the node is too old for this gateway", err)
+			wait.Sleep(ctx, noticeAfter)
+		case errors.Is(err, context.DeadlineExceeded), keyspace.IsTemporary(err) && !errors.Is(err, client.ErrPermission):
+			s.notice("the cluster is not reachable yet", err)
+		default:
 			return c, err
 		}
-		s.notice("the cluster is not reachable yet", err)
 	}
+}
+
+// dialSupported connects to the cluster, and fails if the node's release is not supported.
+func (s *server) dialSupported(ctx context.Context) (*client.Client, error) {
+	c, err := s.opt.clientConfig(s.log).Dial(ctx, s.opt.cluster)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNode(ctx, c); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
 }

@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 )
 
@@ -35,6 +36,7 @@ type services struct {
 	descriptions []*grpc.ServiceDesc
 	byName       map[string]any // the implementation of each service
 
+	client  *client.Client
 	user    string // the user's name for the load report and the audit log, or ""
 	watches *keyspace.WatchServer
 	etcd    *clientv3.Client // an in-process etcd client for the lock and election services
@@ -50,7 +52,9 @@ func (s *server) newServices(u keyspace.User) *services {
 	forKeys := s.shared.NewServices(u)
 	keys, kv, leases, watches := forKeys.Store, forKeys.KV, forKeys.Leases, forKeys.Watches
 
-	of := &services{byName: make(map[string]any), watches: watches, etcd: clientv3.NewCtxClient(context.Background())}
+	of := &services{
+		byName: make(map[string]any), client: u.Client, watches: watches, etcd: clientv3.NewCtxClient(context.Background()),
+	}
 	of.etcd.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), of.etcd)
 	of.etcd.Lease = clientv3.NewLeaseFromLeaseClient(adapter.LeaseServerToLeaseClient(leases), of.etcd, time.Second)
 	of.etcd.Watcher = clientv3.NewWatchFromWatchClient(adapter.WatchServerToWatchClient(watches), of.etcd)
@@ -157,7 +161,10 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	case isRequired(ctx) && s.majority.current().Err() != nil:
 		err = done(errNoLeader)
 	default:
-		err = done(keyspace.GRPCError(answer(of, from)))
+		if err = s.oldNodes.check(ctx, of.client); err == nil {
+			err = answer(of, from)
+		}
+		err = done(keyspace.GRPCError(err))
 	}
 	// Log the most specific error. For example, the error in "full" says which limit was reached, and err
 	// does not.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
@@ -52,8 +53,8 @@ func GRPCError(err error) error {
 	case errors.Is(err, client.ErrBadPath):
 		return status.Errorf(codes.InvalidArgument, "the key is too long: %v", err)
 	// Here ErrTooLate means that the latest revision left the history during the request, so the client
-	// can retry.
-	case IsTemporary(err), errors.Is(err, client.ErrTooLate):
+	// can retry. After a TooOldError, another gateway may use a supported node.
+	case IsTemporary(err), errors.Is(err, client.ErrTooLate), errors.As(err, new(*supported.TooOldError)):
 		return status.Errorf(codes.Unavailable, "%v", err)
 	}
 	return status.Errorf(codes.Unknown, "%v", err)

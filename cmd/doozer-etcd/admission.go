@@ -23,8 +23,8 @@ import (
 // connection is pending, and does not count as a client, until one of its calls has been authenticated.
 // So unauthenticated connections ("strangers") cannot keep clients out.
 //
-// Neither etcd nor release 1.1.0 has such limits. So the node's own flags do not apply here, and the
-// defaults are close to the most that a machine can serve.
+// etcd has no such limits. So the node's own flags do not apply here, and the defaults are close to the
+// most that a machine can serve.
 
 const (
 	defaultMaxWatches = 10_000_000

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
@@ -10,12 +8,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 )
 
 // tokenKeys encrypt the tokens that users get when they log in. A token contains its user's name and
@@ -92,19 +86,4 @@ func (keys tokenKeys) open(token string, now time.Time) (credential string, ok b
 		}
 	}
 	return "", false
-}
-
-// fitTokenToReleases returns only the first part of a token while the nodes run different releases,
-// because gateways up to 1.3.0 refuse a token with two parts.
-func fitTokenToReleases(ctx context.Context, c *client.Client, token string) string {
-	first, _, hasTwo := strings.Cut(token, tokenSeparator)
-	if !hasTwo {
-		return token
-	}
-	page, err := c.Search(ctx, client.Search{Glob: ctl.NodeFile("*", ctl.Version)}, client.Local())
-	differs := func(f client.File) bool { return !bytes.Equal(f.Value, page.Files[0].Value) }
-	if err == nil && slices.ContainsFunc(page.Files, differs) {
-		return first
-	}
-	return token
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/etcdchild"
-	"github.com/ha/doozer/internal/ctl"
 )
 
 func TestTokens(t *testing.T) {
@@ -74,8 +73,4 @@ func TestTokensDuringRotation(t *testing.T) {
 			assert.Equal(t, max(i-j, j-i) <= 1, err == nil, i, j, err)
 		}
 	}
-
-	_, err = admin.Set(ctx, ctl.NodeFile("OTHER", ctl.Version), client.Missing, []byte("v1.2.0"))
-	assert.Equal(t, nil, err)
-	assert.T(t, !strings.Contains(tokenOf(gateways[1]), tokenSeparator), "older releases read only one part")
 }

@@ -52,7 +52,7 @@ func (s *authServer) Authenticate(ctx context.Context, q *pb.AuthenticateRequest
 		return nil, err
 	}
 	header, err := s.LatestHeader(ctx)
-	return &pb.AuthenticateResponse{Header: header, Token: fitTokenToReleases(ctx, s.Client, token)}, err
+	return &pb.AuthenticateResponse{Header: header, Token: token}, err
 }
 
 // credentials returns the Doozer credentials to try for an etcd login. The password of root can be a

@@ -2,7 +2,6 @@ package keyspace
 
 import (
 	"context"
-	"errors"
 	"hash/fnv"
 	"sync/atomic"
 	"time"
@@ -55,11 +54,10 @@ func (id *clusterID) read(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	lasting, rev, err := c.Get(ctx, ctl.LastingID)
-	switch {
-	case errors.Is(err, client.ErrPermission): // nodes up to 1.9.0 hide the path from restricted users
-	case err != nil:
+	if err != nil {
 		return err
-	case rev != client.Missing:
+	}
+	if rev != client.Missing {
 		text = lasting
 	}
 	h := fnv.New64a()

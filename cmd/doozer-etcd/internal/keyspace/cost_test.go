@@ -24,9 +24,9 @@ import (
 
 // meter stands between a gateway and its node, and counts their traffic.
 type meter struct {
-	asOldNode bool         // remove the fields that nodes up to 1.9.0 ignore
-	bursts    atomic.Int64 // the groups of requests that arrived together
-	received  atomic.Int64 // the bytes from the node
+	hidesOwner bool         // remove Search.Owner from the requests
+	bursts     atomic.Int64 // the groups of requests that arrived together
+	received   atomic.Int64 // the bytes from the node
 
 	drops atomic.Pointer[func(*proto.Request) bool] // selects requests that the node does not get; may be nil
 }
@@ -76,13 +76,8 @@ func (m *meter) relay(gateway net.Conn, addr string) {
 		if _, err := io.ReadFull(in, frame); err != nil || q.UnmarshalVT(frame) != nil {
 			return
 		}
-		if m.asOldNode {
-			if q.NoValue = nil; q.Page != nil {
-				q.Page.Owner = nil
-			}
-			if q.GetVerb() == proto.Request_TXN {
-				q.Full = nil
-			}
+		if m.hidesOwner && q.Page != nil {
+			q.Page.Owner = nil
 		}
 		if drops := m.drops.Load(); drops == nil || !(*drops)(q) {
 			burst = proto.AppendFrame(burst, q)
@@ -170,26 +165,24 @@ func TestCostOfTransactions(t *testing.T) {
 	}
 }
 
-// A deletion is one round trip if the node counts the keys, and has the same answer at an old node.
+// A deletion is one round trip, because the node counts the keys.
 func TestCostOfDeletions(t *testing.T) {
 	t.Parallel()
-	for asOldNode, most := range map[bool]int64{false: 1, true: 2} {
-		ctx, m := patientContext(t), &meter{asOldNode: asOldNode}
-		c := serveKeysBehind(t, m)
-		lease, err := c.Grant(ctx, 1000)
+	ctx, m := patientContext(t), new(meter)
+	c := serveKeysBehind(t, m)
+	lease, err := c.Grant(ctx, 1000)
+	assert.Equal(t, nil, err)
+	putKeys(ctx, t, c, "/k/", "", clientv3.WithLease(lease.ID))
+	expect := func(want int64, key string, opts ...clientv3.OpOption) {
+		answer, err := c.Delete(ctx, key, opts...)
 		assert.Equal(t, nil, err)
-		putKeys(ctx, t, c, "/k/", "", clientv3.WithLease(lease.ID))
-		expect := func(want int64, key string, opts ...clientv3.OpOption) {
-			answer, err := c.Delete(ctx, key, opts...)
-			assert.Equal(t, nil, err)
-			assert.Equal(t, want, answer.Deleted, key)
-		}
-		ofPrefix, _ := m.measure(func(n int) { expect(10, fmt.Sprint("/k/00", n), clientv3.WithPrefix()) })
-		ofKey, _ := m.measure(func(n int) { expect(1, keyIn("/k/", 100+n)) })
-		assert.T(t, ofPrefix <= most && ofKey <= most, asOldNode, ofPrefix, ofKey)
-		expect(0, "/k/000", clientv3.WithPrefix())
-		expect(0, keyIn("/k/", 100))
+		assert.Equal(t, want, answer.Deleted, key)
 	}
+	ofPrefix, _ := m.measure(func(n int) { expect(10, fmt.Sprint("/k/00", n), clientv3.WithPrefix()) })
+	ofKey, _ := m.measure(func(n int) { expect(1, keyIn("/k/", 100+n)) })
+	assert.T(t, ofPrefix <= 1 && ofKey <= 1, ofPrefix, ofKey)
+	expect(0, "/k/000", clientv3.WithPrefix())
+	expect(0, keyIn("/k/", 100))
 }
 
 // The summary of deleted keys takes no round trip for each deletion of a busy client.
@@ -299,10 +292,11 @@ func TestCostOfLeases(t *testing.T) {
 	}
 }
 
-// A node of 1.9.0 answers a search for the keys of one lease with those of all leases.
-func TestLeasedKeysAtOldNode(t *testing.T) {
+// If a node answers a search for the keys of one lease with those of all leases, a revoke still deletes no key
+// of another lease.
+func TestLeasedKeysAtNodeThatIgnoresOwner(t *testing.T) {
 	t.Parallel()
-	ctx, m := patientContext(t), &meter{asOldNode: true}
+	ctx, m := patientContext(t), &meter{hidesOwner: true}
 	c := serveKeysBehind(t, m)
 	var ids []clientv3.LeaseID
 	for _, prefixes := range [][]string{{"/a/", "/b/", "/c/", "/x/"}, {"/d/"}, {"/e/", "/f/", "/g/"}} {

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -19,9 +18,6 @@ type kvServer struct {
 	*Store
 	maxOps int // the limit on operations in a transaction
 	guard  *leaseGuard
-
-	// nodeCounts is set if the node has counted the keys of the latest deletion. Nodes up to 1.9.0 do not.
-	nodeCounts atomic.Bool
 }
 
 func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -91,15 +87,9 @@ func (s *kvServer) DeleteRange(ctx context.Context, q *pb.DeleteRangeRequest) (*
 	if err := checkDelete(q); err != nil {
 		return nil, err
 	}
-	r, execute := RangeOf(q.Key, q.RangeEnd), s.Execute
-	switch {
-	case q.PrevKv || s.Dir.isAlwaysEmpty(r):
-	case r.IsSingle() || s.nodeCounts.Load():
-		execute = s.deleteBlindly
-	default:
-		if answer, err := s.deleteCounted(ctx, r); answer != nil || err != nil {
-			return answer, err
-		}
+	execute := s.deleteBlindly
+	if q.PrevKv || s.Dir.isAlwaysEmpty(RangeOf(q.Key, q.RangeEnd)) {
+		execute = s.Execute
 	}
 
 	op := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: q}}
@@ -120,37 +110,10 @@ func (s *kvServer) deleteBlindly(ctx context.Context, q *pb.TxnRequest) (*pb.Txn
 		return nil, err
 	}
 	if deleted == 0 {
-		answer, err := s.answerApplied(ctx, rev, q, nil)
-		if err == nil && answer.Responses[0].GetResponseDeleteRange().Deleted > 0 {
-			s.nodeCounts.Store(false)
-		}
-		return answer, err
+		return s.answerApplied(ctx, rev, q, nil)
 	}
-	s.nodeCounts.Store(true)
 	op := &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: &pb.DeleteRangeResponse{Deleted: int64(deleted)}}
 	return &pb.TxnResponse{Header: s.Header(rev), Responses: []*pb.ResponseOp{{Response: op}}}, nil
-}
-
-// deleteCounted counts the keys of a range, and deletes them if the range has not changed since.
-// Counting after the deletion would make an old node visit each key. The response is nil if the range is
-// empty or has changed meanwhile.
-func (s *kvServer) deleteCounted(ctx context.Context, r Range) (*pb.DeleteRangeResponse, error) {
-	v := s.Latest(ctx)
-	_, count, err := v.Read(r, Part{NoKeys: true})
-	if err != nil || count == 0 {
-		return nil, err
-	}
-
-	files := s.Dir.files(r)
-	t := new(client.Txn).CheckRange(files, v.Is.Rev, int(count)).DelRange(files, client.Clobber)
-	rev, deleted, err := s.commitDeletion(ctx, t)
-	if err == nil {
-		s.nodeCounts.Store(deleted > 0)
-	}
-	if errors.Is(err, client.ErrRevMismatch) {
-		return nil, nil
-	}
-	return &pb.DeleteRangeResponse{Header: s.Header(rev), Deleted: count}, err
 }
 
 func (s *kvServer) Txn(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse, error) {

@@ -59,8 +59,7 @@ func LinkOf(path string) string { return ctl.Links + path }
 type LeaseServer struct {
 	pb.UnimplementedLeaseServer
 	*Store
-	index *leaseIndex // finds a lease's keys at an old node; if nil, each lookup there scans all leased keys
-	times *Timeline   // estimates the age of a renewal, for LeaseTimeToLive
+	times *Timeline // estimates the age of a renewal, for LeaseTimeToLive
 	guard *leaseGuard
 }
 
@@ -145,9 +144,6 @@ func (v *View) renewable(id int64) (time.Duration, error) {
 		return own, err
 	}
 	planned, err := v.file(ctl.Planned)
-	if errors.Is(err, client.ErrPermission) { // nodes up to 1.4.0 hide ctl.Planned from users
-		return own, nil
-	}
 	return ctl.OwnLease(own, lease.Rev, planned.Rev), err
 }
 

@@ -22,13 +22,12 @@ type Config struct {
 type Shared struct {
 	cfg     Config
 	gateway *Store // acts with the gateway's own permissions
-	index   leaseIndex
 }
 
 // NewShared returns the state that all users share. gateway must be an opened Store with the gateway's
 // own permissions.
 func NewShared(gateway *Store, cfg Config) *Shared {
-	return &Shared{cfg: cfg, gateway: gateway, index: leaseIndex{Store: gateway}}
+	return &Shared{cfg: cfg, gateway: gateway}
 }
 
 // User is the connection to the cluster for all clients with the same permissions.
@@ -54,9 +53,9 @@ func (s *Shared) NewServices(u User) Services {
 	all := s.gateway
 	keys := &Store{Client: u.Client, Dir: all.Dir, cluster: all.cluster, imports: all.imports, hasRules: u.HasRules}
 	kv := &kvServer{Store: keys, maxOps: cmp.Or(s.cfg.MaxOps, MaxOps)}
-	leases := &LeaseServer{Store: keys, index: &s.index, times: s.cfg.Times}
+	leases := &LeaseServer{Store: keys, times: s.cfg.Times}
 	if u.Name != "" {
-		kv.guard = &leaseGuard{name: u.Name, user: leases, all: &LeaseServer{Store: all, index: &s.index}}
+		kv.guard = &leaseGuard{name: u.Name, user: leases, all: &LeaseServer{Store: all}}
 		leases.guard = kv.guard
 	}
 

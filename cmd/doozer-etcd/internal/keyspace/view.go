@@ -54,9 +54,8 @@ func (s *Store) Open(ctx context.Context) (err error) {
 }
 
 // Prepare ensures that the cluster records the latest deletion of a key (see markDeletions), and the
-// creation revision of files. A cluster that was upgraded from before 1.0 starts recording creation
-// revisions now, if all its nodes support that; otherwise the error names a node that does not. Files
-// written earlier have no creation revision, so they cannot be keys.
+// creation revision of files. A cluster whose ctl.Format is still 0 starts recording creation revisions
+// now. Files written earlier have no creation revision, so they cannot be keys.
 func (s *Store) Prepare(ctx context.Context) error {
 	text, _, err := s.Client.Get(ctx, ctl.Format)
 	if err != nil {
@@ -76,7 +75,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 			new(client.Txn).Compare(ctl.Format, client.Revision, client.Equal|client.Greater, 0),
 		)
 		if err != nil {
-			return fmt.Errorf("cannot turn on creation revisions, for which all nodes need Doozer 1.0 or later: %w", err)
+			return fmt.Errorf("cannot turn on creation revisions: %w", err)
 		}
 	}
 
@@ -87,8 +86,8 @@ func (s *Store) Prepare(ctx context.Context) error {
 // deletion of a key. Without the mark, a node forgets a deletion once it has left the history, and
 // watches would miss it.
 //
-// A permission error is ignored, and the next call tries again. Nodes up to 1.3.0 refuse the creation to
-// restricted users, and all nodes refuse it to read-only clients.
+// A permission error is ignored, and the next call tries again: nodes refuse the creation to read-only
+// clients.
 func (s *Store) markDeletions(ctx context.Context) error {
 	if s.isMarked.Load() {
 		return nil

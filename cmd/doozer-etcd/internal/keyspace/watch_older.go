@@ -182,8 +182,7 @@ func (w *watch) sendPast(from, to int64) (next int64, err error) {
 const NoChange = 1
 
 // keptAllSince reports whether the cluster still has every change that a client saw before rev. That is
-// true if rev belongs to the current cluster, or if only lossless recoveries have followed. A plain "too
-// late" error does not prove it, since nodes of older releases also return that after a lossy recovery.
+// true if rev belongs to the current cluster, or if only lossless recoveries have followed.
 // floor is the revision after which the gateway has buffered all changes.
 func (v *View) keptAllSince(rev, floor int64) (bool, error) {
 	if rev <= NoChange+1 { // the client has not seen any change
@@ -206,9 +205,6 @@ func (v *View) keptAllSince(rev, floor int64) (bool, error) {
 func (v *View) history(paths ...string) (lineage.History, error) {
 	return lineage.ReadHistory(paths, func(path string) ([]byte, int64, error) {
 		f, err := v.file(path)
-		if errors.Is(err, client.ErrPermission) { // nodes of older releases hide some of these files from users
-			return nil, 0, nil
-		}
 		return f.Value, f.Rev, err
 	})
 }

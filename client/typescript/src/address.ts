@@ -57,17 +57,15 @@ export function whyLeftOut(path: string, value: Uint8Array): string | undefined 
   }
 }
 
-/** Decodes a value as `decode` does, but throws for UTF-32, for invalid UTF-16, and for UTF-16 without a byte order mark. */
+/** Decodes a value by its byte order mark, as `decode` does. Throws for invalid UTF-16, and for text in another wide encoding. */
 function decodeStrictly(value: Uint8Array): string {
-  const head = Array.from(value.subarray(0, 4), (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-  const unreadable = () => new Error("the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8");
-  if (/^(?:ff fe 00 00|00 00 fe ff|(?:(?!00).. 00 ?){2}|(?:00 (?!00).. ?){2})$/.test(head)) throw unreadable();
-  if (!/^(?:ff fe|fe ff)/.test(head)) return decode(value);
   try {
-    return new TextDecoder(head.startsWith("ff") ? "utf-16le" : "utf-16be", { fatal: true }).decode(value);
+    const text = decode(value, { fatal: true });
+    if (!text.includes("\0")) return text; // UTF-32, and UTF-16 without a mark, decode to null characters
   } catch {
-    throw unreadable();
+    // the UTF-16 is invalid
   }
+  throw new Error("it is neither in UTF-8, nor in UTF-16 with a byte order mark: save it as UTF-8");
 }
 
 /** Returns the shortest form of an IP address without its IPv6 zone, or undefined if the text is no IP address. */

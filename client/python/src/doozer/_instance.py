@@ -9,8 +9,6 @@ import json
 import re
 from dataclasses import dataclass
 
-from ._values import decode
-
 SERVICES = "/services/"  # the directory in which DNS, templates and Prometheus look for services by default
 MAX_NUMBER = 65535  # the greatest port, priority or weight
 
@@ -19,7 +17,6 @@ _BLANKS = "\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(ma
 _HOST_PORT = re.compile(r"(?:\[([^\[\]]*)\]|([^:\[\]]*)):([^:\[\]]*)")
 _LABEL = re.compile(r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?")
 _JSON_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
-_UNMARKED_UTF16 = re.compile(rb"[^\0]\0[^\0]\0|\0[^\0]\0[^\0]")  # matches two Latin letters in UTF-16 without a byte order mark
 
 
 @dataclass(frozen=True)
@@ -92,16 +89,13 @@ class _Fields:
 
 
 def _text_of(value: bytes) -> str:
-    """Decode a registered value, and remove its byte order mark and any surrounding white space and quotes."""
-    text = None
-    if value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        with contextlib.suppress(UnicodeDecodeError):
-            text = decode(value)
-    elif not value.startswith(codecs.BOM_UTF32_BE) and not _UNMARKED_UTF16.match(value):
-        text = value.decode("utf-8-sig", "replace")
-    if text is None:
-        raise ValueError("it is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8")
-    return re.sub(r"""(?s)\A(["'])(.*)\1\Z""", r"\2", text.removeprefix("\ufeff").strip(_BLANKS))
+    """Decode a registered value by its byte order mark, and remove that mark and any surrounding white space and quotes."""
+    is_utf16 = value.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    with contextlib.suppress(UnicodeDecodeError):
+        text = value.decode("utf-16") if is_utf16 else value.decode("utf-8-sig", "replace")
+        if "\0" not in text:  # UTF-32, and UTF-16 without a mark, decode to null characters
+            return re.sub(r"""(?s)\A(["'])(.*)\1\Z""", r"\2", text.removeprefix("\ufeff").strip(_BLANKS))
+    raise ValueError("it is neither in UTF-8, nor in UTF-16 with a byte order mark: save it as UTF-8")
 
 
 def _parse_ip(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -71,7 +71,7 @@ export class ChangeRows {
  */
 function commandRow(run, isPart, isOpen) {
   const { first, count } = run;
-  const kind = run.changes.find(({ verb }) => verb)?.verb ?? first.command?.kind ?? (count > 1 ? "txn" : undefined);
+  const kind = run.changes.find(({ verb }) => verb)?.verb ?? (count > 1 ? "txn" : undefined);
   const row = count > 1 ? foldedRow(run, kind, isPart, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));

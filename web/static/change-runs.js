@@ -19,7 +19,7 @@ const KEPT = 200;
  * @property {string} [verb]
  * @property {boolean} [ofSession]
  * @property {string} [commandKey]
- * @property {{kind: string, begun: number}} [command] older nodes send it without verb and commandKey
+ * @property {{kind: string, begun: number}} [command]
  */
 
 /**
@@ -44,9 +44,9 @@ const KEPT = 200;
 export function runsOf(changes) {
   return joinRuns(
     changes.map((change) => {
-      const { path, rev, del, by, reason = "", command, commandKey } = change;
+      const { path, rev, del, reason = "", commandKey } = change;
       return {
-        key: commandKey ?? (command ? `${command.kind} ${command.begun} ${by}` : String(rev)),
+        key: commandKey ?? String(rev),
         first: change,
         changes: [change],
         reason,

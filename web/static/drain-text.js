@@ -6,15 +6,6 @@ import { format } from "./moment.js";
 /** @typedef {DrainRequest & {host?: string, time_left_ms?: number, earlier?: DrainRequest[]}} Drain see services.Drain */
 
 /**
- * Returns the drains of an instance of /v1/services. An older node describes only the mark as a whole.
- * @param {{reason?: string, mark?: Drain & {drains?: Drain[]}}} listed
- * @returns {Drain[]}
- */
-export function drainsOf({ reason = "", mark }) {
-  return mark ? (mark.drains ?? [{ ...mark, reason }]) : [];
-}
-
-/**
  * Returns a drain as in "new disk (by ann, host h1, until 2026-10-01 14:00:00)", with the reasons that it has replaced.
  * @param {Drain} drain
  * @param {number} asOf the time of the node's answer, in ms

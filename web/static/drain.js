@@ -12,8 +12,7 @@ import { Reason } from "./reason.js";
 const PATIENCE = 15_000; // ms for a server to react to its mark
 const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
-const OLD_NODE = "A node of an older release has answered, and nothing was written. Try again, or use the command doozer.";
-const NO_REACTION = "Its server has not reacted. It may be stalled, be no registration, or use a library, doozer or node up to 1.6.0.";
+const NO_REACTION = "Its server has not reacted. It may be stalled, or be no registration.";
 
 /** @typedef {import("./drain-text.js").Drain} Drain */
 /**
@@ -143,8 +142,7 @@ async function changeDrains(method, path, query, reason, say) {
     return await answer.json();
   } catch (err) {
     const changed = "The service has changed meanwhile. Nothing was written.";
-    if (err instanceof ApiError && err.status === 404) say(OLD_NODE);
-    else say(err instanceof ApiError && err.detail.includes("force=1") ? changed : explainWrite(err, changed));
+    say(err instanceof ApiError && err.detail.includes("force=1") ? changed : explainWrite(err, changed));
     return undefined;
   }
 }

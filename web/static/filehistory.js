@@ -21,7 +21,7 @@ export class History {
   #rows = []; // { element, action, told, change, older, isBelowGap }, the newest first
   #added = 0; // rows at the top since the list began
   #upTo = 0; // the revision up to which the log was searched
-  #isInJournal = false; // whether the node has sent the search on to its journal. An older node or a proxy may refuse that parameter
+  #isInJournal = false; // whether the node has sent the search on to its journal. A proxy may refuse that parameter
   #search = new AbortController(); // for older revisions
   #clock = 0; // keeps the times up to date while the list is on the page
   #end = element("p", "quiet");

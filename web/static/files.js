@@ -58,7 +58,7 @@ export async function checkEdit(path, bytes, signal) {
     return await (await request("POST", "check-edit", { query: { path }, body: bytes, signal })).json();
   } catch (err) {
     if (signal.aborted || err.status === 401) throw err;
-    // An older node or a proxy can refuse the check, and still take the write.
+    // A proxy can refuse the check, and still take the write.
     if (err instanceof ApiError) return { warning: `the new text was not checked: ${err.message}` };
     await request("GET", "health", { signal }).catch((failure) => {
       if (!(failure instanceof ApiError)) throw failure; // the node itself is unreachable

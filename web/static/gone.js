@@ -59,11 +59,11 @@ export function rowOfGone(gone) {
 
 /**
  * Says which instances a list may lack, or returns "" if the list is complete.
- * @param {GoneList | undefined} list is undefined if an older node has answered
+ * @param {GoneList | undefined} list is undefined before the first answer
  * @returns {string}
  */
 export function limitsOfGone(list) {
-  if (!list) return "The node is of an older release, which does not list the instances that are gone.";
+  if (!list) return "";
   const limits = [];
   if (list.omitted > 0) {
     limits.push(`This page omits ${plural(list.omitted, "instance")} that left earlier.`);

@@ -1,7 +1,7 @@
 // Services, locks and sessions, as the page shows them: pure functions. Files that belong to a session have a link, a file below
 // /ctl/link that names the session.
 
-import { describeDrains, drainsOf } from "./drain-text.js";
+import { describeDrains } from "./drain-text.js";
 
 export const LINKS = "/ctl/link";
 const SESSIONS = "/ctl/sess";
@@ -62,8 +62,8 @@ export function instanceOf(listed, asOf) {
     instance,
     state,
     reason,
-    details: mark ? `${describeDrains(drainsOf(listed), asOf)}${failure && `; unhealthy: ${failure}`}` : reason,
-    drains: drainsOf(listed),
+    details: mark ? `${describeDrains(mark.drains, asOf)}${failure && `; unhealthy: ${failure}`}` : reason,
+    drains: mark?.drains ?? [],
     asOf,
     address,
     routing: routingOf(listed),

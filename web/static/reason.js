@@ -56,7 +56,7 @@ export class Reason {
    * @returns {string}
    */
   addRemark(outcome) {
-    const remark = "The reason was not kept: that needs a newer release on the nodes.";
+    const remark = "The reason was not kept: a proxy has removed it, or the cluster's upgrade is not finished.";
     return this.#isLost ? `${outcome} ${remark}`.trimStart() : outcome;
   }
 }

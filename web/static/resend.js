@@ -39,10 +39,10 @@ export async function requestWrite(method, what, content) {
 }
 
 /**
- * Whether a node has refused the stamp. Older nodes refuse its parameter.
+ * Whether a node has refused the stamp.
  * @param {ApiError} err
  */
-export const isStale = (err) => err.reason === "STALE_STAMP" || (err.status === 400 && !err.stamp);
+export const isStale = (err) => err.reason === "STALE_STAMP";
 
 /** What the failed attempts of a write have shown. The libraries have the same rule: see client/testdata/resend.json. */
 export class Outcome {
@@ -58,7 +58,7 @@ export class Outcome {
   noteFailure(err, open) {
     if (err instanceof ApiError && err.isRecorded) throw err;
     if (!refused(err)) this.doubt = err;
-    if (err.reason === "STALE_STAMP" || err.status === 401) this.isStopped = true;
+    if (isStale(err) || err.status === 401) this.isStopped = true;
     if (open === 0 && (!this.doubt || this.isStopped)) throw this.doubt ?? err;
   }
 }

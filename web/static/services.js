@@ -1,6 +1,6 @@
 // The view of services, locks and sessions. The node lists the instances. The rest is from the tree that the stream keeps up to date.
 
-import { ApiError, getJSON } from "./api.js";
+import { getJSON } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { drainButtons } from "./drain.js";
 import { attempt } from "./files.js";
@@ -100,7 +100,7 @@ export class ServicesView {
     let pause = RETRY;
     let answer;
     try {
-      answer = await requestInstances(signal);
+      answer = await getJSON("services", { local: 1, gone: 1 }, signal);
       this.#gone.list = answer.gone;
       this.#instances = answer.instances.map((one) => instanceOf(one, began));
       write(this.#problem, "");
@@ -176,16 +176,6 @@ export class ServicesView {
     const end = () => commit({ files: [steps] });
     write(this.#notice, await attempt(`The session of ${by} has ended.`, end, `${by} no longer holds ${path}. No session was ended.`));
     this.#notice.focus(); // the button now stands for the next holder
-  }
-}
-
-// Requests the present instances, and those that are gone. Behind a balancer, an older node can refuse the parameter "gone".
-async function requestInstances(signal) {
-  try {
-    return await getJSON("services", { local: 1, gone: 1 }, signal);
-  } catch (err) {
-    if (!(err instanceof ApiError && err.status === 400)) throw err;
-    return getJSON("services", { local: 1 }, signal);
   }
 }
 

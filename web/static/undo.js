@@ -42,9 +42,9 @@ function writesOf(files) {
 // Some paths of a plan, as in "/a and 2 more".
 export const some = ({ first = "", count }) => (count > 1 ? `${first} and ${count - 1} more` : first);
 
-// Warns of the files to which a plan gives a TTL; "" if there are none. Older nodes do not list them.
+// Warns of the files to which a plan gives a TTL; "" if there are none.
 export function willExpire({ expiring }) {
-  if (!expiring?.count) return "";
+  if (!expiring.count) return "";
   const [has, gets] = expiring.count === 1 ? ["has", "It gets"] : ["have", "They get"];
   return `${some(expiring)} ${has} no TTL now. ${gets} one, and will expire.`;
 }

@@ -180,7 +180,7 @@ func TestBrowserFoldsBannerOnPhone(t *testing.T) {
 	}
 }
 
-// The page says what can be recovered. Nodes of older releases do not report it.
+// The page says what can be recovered.
 func TestBrowserShowsRecovery(t *testing.T) {
 	t.Parallel()
 	const sentences = `[...document.querySelectorAll("#members .recovery li")].map((li) => li.textContent)`

@@ -52,7 +52,7 @@ func TestBrowserRowsOfferWhatWorks(t *testing.T) {
 	b.until(rowActions, []any{"9 ", "8 "})
 }
 
-// A node of 1.5.0 refuses the parameter journal, and so can a proxy.
+// A proxy can refuse the parameter journal.
 func TestBrowserHistoryInMemoryNeedsNoJournal(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)

@@ -90,16 +90,5 @@ func TestBrowserFoldsChanges(t *testing.T) {
 	}
 	b.until(rows, append([]any{"undo", "6 files in /app/c/"}, older...))
 	b.until(texts(".log .log .value"), []any{"hunter2", "Show value"})
-
-	// An older node sends only the field command.
-	b.eval(`{
-	  const send = fetch, older = (key, value) => (key === "verb" || key === "commandKey" ? undefined : value);
-	  window.fetch = async (url, options) => {
-	    const answer = await send(url, options);
-	    return url.includes("/changes") ? new Response(JSON.stringify(await answer.json(), older)) : answer;
-	  };
-	}`)
-	b.visit("#changes?filter=/app/**")
-	b.until(rows, []any{"undo", "6 files in /app/c/", "import", "1,500 files in /app/"})
 	b.assertClean(url)
 }

@@ -83,23 +83,23 @@ func TestBrowserGivesReasons(t *testing.T) {
 	b.assertClean(url)
 }
 
-// The page refuses a long reason while the user can shorten it, and says if a node has ignored one.
+// The page refuses a long reason while the user can shorten it, and says if one was lost.
 func TestBrowserReportsLostReason(t *testing.T) {
 	t.Parallel()
-	const lost = "The reason was not kept: that needs a newer release on the nodes."
+	const lost = "The reason was not kept: a proxy has removed it, or the cluster's upgrade is not finished."
 	w := newWriter(t)
 	w.set(ctl.Format, "1")
 	w.set("/a", "one")
 	node, err := url.Parse(start(t, web.Config{Store: w.Store, Node: lone{w}}))
 	assert.Equal(t, nil, err)
 	forward := httputil.NewSingleHostReverseProxy(node)
-	older := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		r.Header.Del("Doozer-Reason")
 		forward.ServeHTTP(out, r)
 	}))
-	t.Cleanup(older.Close)
+	t.Cleanup(proxy.Close)
 
-	b := browse(t, older.URL+"/#/a")
+	b := browse(t, proxy.URL+"/#/a")
 	b.press("Edit")
 	b.typed(field, "two")
 	b.giveReason("why")

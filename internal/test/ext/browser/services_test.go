@@ -139,16 +139,6 @@ func TestBrowserAsksAgainForStaleServices(t *testing.T) {
 }`)
 	p.del("/services/web/b")
 	b.until(texts("#services td.instance"), []any{"web", "a", "web/b"})
-
-	// A node of an older release refuses the parameter gone, and still lists the present instances.
-	b.eval(`{
-  const send = window.fetch;
-  window.fetch = (url, options) => send(String(url).replace("gone=", "unknown="), options);
-  true;
-}`)
-	p.set("/services/web/c", "h:3")
-	b.until(texts("#services td.instance"), []any{"web", "a", "c"})
-	b.untilSays(".departed .shortfall", "older release")
 }
 
 // drainInstances takes two servers out of rotation as the user with rules, and puts one back.
@@ -219,7 +209,7 @@ func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
 		window.fetch = async (url, options) => {
 			if (!String(url).includes("slow")) return send(url, options);
 			if (options.method === "GET") return servers.then(() => Response.json({ rev: 1, files: [] }));
-			if (options.method === "DELETE" && String(url).includes("fails")) return Response.json({}, { status: 404 });
+			if (options.method === "DELETE" && String(url).includes("fails")) return Response.json({ error: "OTHER", detail: "it needs force=1" }, { status: 409 });
 			return Response.json({ ended: [], kept: [] });
 		};
 
@@ -238,6 +228,6 @@ func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
 		window.outcomes = Object.values(last).map((text) => text.split(",")[0]);
 	})`)
 	b.until("window.outcomes ?? []", []any{
-		"/slow/stays is drained", "/slow/returns is not drained", "A node of an older release has answered",
+		"/slow/stays is drained", "/slow/returns is not drained", "The service has changed meanwhile. Nothing was written.",
 	})
 }

@@ -43,7 +43,6 @@ class Node(http.server.ThreadingHTTPServer):
         self.files, self.rev = {"/m/a": "1"}, 5
         self.refusals: dict[str, tuple] = {}  # by the path of the request
         self.cluster = "A"
-        self.is_old = False  # it does not know values=1
         self.checks = False  # it knows Doozer-Check
         self.answer_post: Callable[[], int] = lambda: 501  # returns the status
         self.requests: list[tuple] = []
@@ -79,7 +78,7 @@ class Node(http.server.ThreadingHTTPServer):
         watch.put(None)
 
     def go_down(self) -> None:
-        self.refusals = dict.fromkeys(["/v1/walk", "/v1/watch"], (503, {"error": "OTHER", "detail": "no quorum"}))
+        self.refusals = dict.fromkeys(["/v1/walk", "/v1/watch"], (503, {"error": "OTHER", "detail": "no quorum", "reason": "NO_QUORUM"}))
 
 
 class Answer(http.server.BaseHTTPRequestHandler):
@@ -101,11 +100,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
             self.send_text(200, node.cluster, {"ETag": '"1"'})
         elif url.path.startswith("/v1/files"):
             self.send_text(200, node.files[url.path.removeprefix("/v1/files")], {"ETag": '"1"'})
-        elif node.is_old and "values" in query:
-            self.send_json(400, {"error": "OTHER", "detail": 'unknown parameter "values"'})
         else:
-            shown = (lambda value: {"value": value}) if "values" in query else (lambda value: {"text": value[:200], "cut": len(value) > 200})
-            self.send_json(200, {"rev": node.rev, "files": [{"path": path, "rev": 1, **shown(value)} for path, value in node.files.items()]})
+            self.send_json(200, {"rev": node.rev, "files": [{"path": path, "rev": 1, "value": value} for path, value in node.files.items()]})
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
@@ -156,12 +152,10 @@ def texts(mirror: doozer.Mirror) -> dict:
 
 
 def check_loading(node: Node, _: Path) -> None:
-    """One request has all values. A node of an older release is asked for each long one."""
+    """One request has all values."""
     node.files = {f"/m/{i}": str(i) * 300 for i in range(10)}
-    for node.is_old, requests in ((False, 2), (True, 13)):
-        node.requests.clear()
-        with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
-            assert texts(mirror) == node.files and len(node.requests) == requests, node.requests
+    with doozer.Client(node.url, timeout=60).mirror("/m/*") as mirror:
+        assert texts(mirror) == node.files and len(node.requests) == 2, node.requests
 
 
 def check_beat_after_change(node: Node, _: Path) -> None:

@@ -32,14 +32,14 @@ from doozer._threads import Threads
 OK = 200, {"rev": 7}, {}
 LOST = 0, {}, {}
 STALE = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": "fresh"}
-OLD_NODE = 400, {"error": "OTHER"}, {"Doozer-Stamp": ""}
+NO_IDS = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": ""}  # of a cluster whose format has no ids
 DENIED = 403, {"error": "OTHER", "reason": "PERMISSION_DENIED"}, {}
 UNKNOWN = 504, {"error": "OTHER", "reason": "OUTCOME_UNKNOWN"}, {}
 NOT_DURABLE = 504, {"error": "OTHER", "reason": "NOT_DURABLE"}, {"Doozer-Recorded": "1"}
 MISMATCH = 412, {"error": "REV_MISMATCH"}, {"Doozer-Recorded": "1"}
 CHANGE = 'event: set\nid: 8\ndata: {"path": "/a", "rev": 8, "value": ""}\n\n'
 NO_QUORUM = 503, {"error": "OTHER", "reason": "NO_QUORUM"}, {}
-CURRENT = {"Doozer-Stamp": "first", "Doozer-Node": "A", "Doozer-Session-Ids": "1"}
+CURRENT = {"Doozer-Stamp": "first", "Doozer-Node": "A"}
 NEVER = threading.Event()
 
 _election_check.MAX_CHECKED = 0  # its extra request would take an answer that is meant for a poll
@@ -136,8 +136,8 @@ def check_resends() -> None:
         ([STALE, OK], 7, "01"),
         ([STALE, STALE, STALE, LOST], doozer.OutcomeUnknown, "012-"),
         ([LOST, STALE], doozer.OutcomeUnknown, "00"),
-        ([OLD_NODE, OK], 7, "0-"),
-        ([LOST, OLD_NODE], doozer.OutcomeUnknown, "00"),
+        ([NO_IDS, OK], 7, "0-"),
+        ([LOST, NO_IDS], doozer.OutcomeUnknown, "00"),
     ):
         node = Node(*answers)
         assert write(connect(node, late=3600)) == result, answers
@@ -467,7 +467,7 @@ def check_ids_of_sessions() -> None:
             db.session().lock("/l")
             assert db.nodes.choice.has_left(0, 0) and nodes[0].queries[0]["id"] == nodes[1].queries[0]["id"]
 
-    node = Node((400, {"error": "OTHER"}, {"Doozer-Session-Ids": ""}))
+    node = Node(NO_IDS)
     node.headers, node.scripted = CURRENT, "/l"
     with connect(node, late=3600) as db:
         assert db.session().lock("/l").token == 7 and ["id" in query for query in node.queries[:2]] == [True, False]

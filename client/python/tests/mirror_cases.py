@@ -63,7 +63,7 @@ class Answer(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def send_files(self, step: dict) -> None:
-        files = [{"path": path, "text": value, "rev": rev} for path, (value, rev) in step["files"].items()]
+        files = [{"path": path, "value": value, "rev": rev} for path, (value, rev) in step["files"].items()]
         self.server.rev, self.server.last = step["rev"], ""
         self.send_json(200, {"rev": step["rev"], "files": files})
 

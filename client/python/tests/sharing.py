@@ -271,8 +271,8 @@ def check_short_history(db: doozer.Client, keep: Callable) -> None:
     assert lock.wait_lost(60)
 
 
-def check_older_node(db: doozer.Client, keep: Callable) -> None:
-    """A node accepts the watches, and the stream reaches one that does not know its route."""
+def check_refused_route(db: doozer.Client, keep: Callable) -> None:
+    """A node accepts the watches, and a proxy does not know the route of the shared stream."""
     real = db._nodes.open
     db._nodes.open = lambda path, *args: real(path.replace("watches", "unknown"), *args)
     watch, lock = keep(db.watch(DIR + "/old")), keep(db.session()).lock(DIR + "/lock")
@@ -324,7 +324,7 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
 
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
-shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_older_node]
+shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_refused_route]
 shared += [check_lock_without_stream, check_lock_in_fleet]
 alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings]
 if "ON_LOOP" not in globals():

@@ -87,7 +87,7 @@ export class Choice {
 
   /**
    * For how many seconds a long poll for a lock or a leader waits at the node. Short polls reveal a failed node sooner, but the client can
-   * use that only if the nodes send their names. Nodes of older releases do not, and get the longest poll.
+   * use that only if the answers name their nodes. Otherwise, as behind a proxy that removes the names, it uses the longest poll.
    */
   get pollTime(): number {
     return this.redials.node ? Math.min(quickWait + Math.ceil(this.crowd.spread / 1000), longestWait) : longestWait;

@@ -30,7 +30,7 @@ declare module "./requester.js" {
   }
 }
 
-/** The options after a path. The type is wide, so that the call fits `map`, and a subclass can have other arguments there. */
+/** The options after a path. The type is wide, so that the call fits `map`. */
 // biome-ignore lint/suspicious/noExplicitAny: no other type accepts each signature
 type Trailing = [options?: CallOptions] | any[];
 
@@ -260,9 +260,6 @@ export class Client {
    * Returns the servers that are registered in a directory such as "/services/www", and follows their changes. Close the result when it
    * is no longer needed. With the option `save`, the program can start while the cluster is down.
    */
-  discover<Args extends [service: string], Result extends Promise<Service>>(...args: Args): Result;
-  /** TypeScript ignores the type parameters of overloads when it checks a subclass. So that can have a `discover` with any signature. */
-  discover<Args extends [service: string, options?: DiscoverOptions], Result extends Promise<Service>>(...args: Args): Result;
   discover(service: string, options: DiscoverOptions = {}): Promise<Service> {
     return Service.begin(this, service, options);
   }
@@ -282,10 +279,7 @@ export class Client {
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
    * locks, and then its connections, except shared ones. Requests under way still get their answers. The client stays usable.
-   *
-   * Returns a promise. The types are wide so that a subclass can have a `close` with any signature.
    */
-  close(...ignored: any[]): any;
   async close(): Promise<void> {
     await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());
   }

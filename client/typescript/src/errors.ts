@@ -72,24 +72,8 @@ const byStatus = new Map<number, typeof DoozerError>([
   [504, OutcomeUnknown],
 ]);
 
-/** Nodes of older releases send no reason. Their details begin with these texts. */
-const reasonsByText = Object.entries({
-  "permission denied": "PERMISSION_DENIED",
-  "the cluster has recovered since": "RECOVERED",
-  "node full": "NODE_FULL",
-  "too many streams": "NODE_FULL",
-  "recovery is off": "NO_JOURNALS",
-  "some nodes are too old": "OLD_NODES",
-  "no quorum": "NO_QUORUM",
-  "over quota": "OVER_QUOTA",
-  "value too large": "VALUE_TOO_LARGE",
-  "outcome unknown: not durable": "NOT_DURABLE",
-  "outcome unknown": "OUTCOME_UNKNOWN",
-});
-
 /** Returns the error for an answer of a node. */
 export function errorOf(status: number, code: string, detail: string, reason?: string): DoozerError {
-  reason ??= reasonsByText.find(([text]) => detail.startsWith(text))?.[1];
   const kind = code === "UNKNOWN_VERB" ? DoozerError : byStatus.get(status); // not a missing file, but a missing endpoint
   return new (kind ?? DoozerError)(detail, code, status, reason);
 }

@@ -329,7 +329,7 @@ export const pauseWithinLease = (left: number, limit: number): number => Math.ma
  * balancer. The limit keeps an outage from starting a storm of handshakes.
  */
 export class Redials {
-  /** The name of the node that sent the latest answer, or "". Nodes of older releases do not send their names. */
+  /** The name of the node that sent the latest answer, or "" before the first answer, or if a proxy removes the names. */
   node = "";
   /** When a request on a new connection last got its answer before the late attempt that it repeated. */
   helpedAt = -Infinity;

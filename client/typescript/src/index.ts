@@ -19,8 +19,3 @@ export { check, del, put, putPersistent } from "./steps.js";
 export type { Step } from "./steps.js";
 export type { Value } from "./values.js";
 export type { Change } from "./watch.js";
-
-// The base classes. Unlike the classes above, their `client` is by default only a `Requester`.
-export type { MirrorOf } from "./mirror.js";
-export type { RegistrationOf } from "./registration.js";
-export type { LockOf, SessionOf } from "./session.js";

@@ -68,7 +68,7 @@ export function whyMayBeCut({ headers, takeAll }: Incoming, wantsCoding: boolean
   // Without a length, an HTTP/1.1 body ends with its connection, so a truncation goes unnoticed. Answers from mocks and over HTTP/2 are
   // safe without a length, but `fetch` does not say which kind an answer is. Nodes always send a length, so a node's answer without one has
   // passed a proxy that removed it.
-  const isOfNode = headers.has("Doozer-Node") || headers.has("Doozer-Stamp"); // Nodes of older releases send only `Doozer-Stamp`.
+  const isOfNode = headers.has("Doozer-Node");
   const isOfConnection = takeAll || headers.get("Connection")?.toLowerCase().includes("close") || (isOfNode && !isBrowser());
   return isOfConnection ? "the answer has no length, so it may be cut" : undefined;
 }

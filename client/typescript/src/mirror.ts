@@ -4,7 +4,7 @@ import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, errorOf, NotFound, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
-import type { InstanceTest, Requester, WholeClient } from "./requester.js";
+import type { Requester, WholeClient } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
 import { checkGlob, warnIfOutside, warnOfOptions, warnOfSeconds, warnOfTimeout, warnOnce } from "./slips.js";
 import { after, sleep, within } from "./time.js";
@@ -135,8 +135,16 @@ class Loop {
   }
 }
 
-/** The members of `Mirror`, for any `Requester`. */
-export class MirrorOf<T = unknown, C extends Requester = Requester> {
+/**
+ * A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
+ *
+ * It follows the changes, at another node when one fails. If the nodes no longer have all of them, if another cluster has replaced
+ * this one, or if the user may read other files than before, it reads the files again, and the differences appear as changes.
+ *
+ * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
+ * attempt would not solve, reads throw the reason.
+ */
+export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private readonly closed = new AbortController();
   private first: View | undefined; // undefined until the mirror has files
   private readonly loops = new Set<Loop>();
@@ -482,19 +490,6 @@ export class MirrorOf<T = unknown, C extends Requester = Requester> {
     void this.copy?.close();
     this.finish(new DoozerError(`the mirror of ${this.glob} is closed`));
   }
-}
-
-/**
- * A live copy of the files that match a glob. It is complete from the beginning, and shows the changes of a transaction together.
- *
- * It follows the changes, at another node when one fails. If the nodes no longer have all of them, if another cluster has replaced
- * this one, or if the user may read other files than before, it reads the files again, and the differences appear as changes.
- *
- * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
- * attempt would not solve, reads throw the reason.
- */
-export class Mirror<T = unknown, C extends Requester = WholeClient> extends MirrorOf<T, C> {
-  declare static [Symbol.hasInstance]: InstanceTest<MirrorOf<any, any>>;
 }
 
 /** Throws if a glob is the path of a directory. Its mirror would stay empty. */

@@ -56,7 +56,7 @@ type Reader<T> = (answer: Incoming, exchange: Exchange, node: number) => T | Pro
 
 /** The route of shared streams. */
 export const watchesPath = "/v1/watches";
-/** With this header, only older nodes answer a watch with a stream. */
+/** With this header, a node only checks a watch, and sends no events. */
 export const checkHeader = "Doozer-Check";
 /** With this header, a request for a lock joins the queue, and does not wait. */
 export const atOnce = { Prefer: "wait=0" };
@@ -147,7 +147,7 @@ export class Nodes {
 
   /** Whether a request for a lock can have an id, and the header `atOnce`. */
   get takesClaims(): boolean {
-    return this.stamps.coversSessions;
+    return Boolean(this.stamps.latest);
   }
 
   /** Returns whether reads and writes work at a node. A renewal there shows the same, or can use the connection afterwards. */
@@ -344,7 +344,7 @@ export class Nodes {
   private callOf<T>(r: Request, read: Reader<T>, failover: Failover): Call<T> {
     const [{ hasOneAddress, redials, lateness }, isAwaited] = [this.choice, !(r.stream && r.inBackground)];
     const isFirst = !lateness.hasSample && !r.query?.["rev"]; // a node may wait for a revision
-    // At the only address of older nodes, a request gives up a silent connection as soon as it would be hedged.
+    // At a single address whose answers name no node, a request gives up a silent connection as soon as it would be hedged.
     const isWorthwhile = redials.node !== "" || (isAwaited && (!hasOneAddress || isFirst));
     return {
       failover,

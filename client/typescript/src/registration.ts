@@ -7,7 +7,7 @@ import { Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate } from ".
 import type { File } from "./files.js";
 import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
-import type { InstanceTest, Requester, WholeClient } from "./requester.js";
+import type { Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
 import { warnOfSeconds } from "./slips.js";
 import { check, del, put, type Step } from "./steps.js";
@@ -41,8 +41,14 @@ export interface RegisterOptions extends CallOptions {
 
 type Content = Pick<File, "path" | "value">;
 
-/** The base class that implements `Registration`. Its client can be any `Requester`, not only a whole `Client`. */
-export class RegistrationOf<C extends Requester = Requester> {
+/**
+ * Keeps a file in the cluster as long as this program runs. If the file is deleted, or the session ends, the registration writes the file
+ * again, unless another program has registered under the same name.
+ *
+ * With a health check, the file exists only while the service is healthy. At other times `/ctl/unhealthy/<path>` has the reason. The file
+ * is also missing while "doozer drain" has taken the server out of rotation.
+ */
+export class Registration<C extends Requester = WholeClient> {
   /** True if another program has registered under the same name, which has ended this registration. */
   replaced = false;
   /** Why the latest attempt to write or keep the file has failed. Undefined if that attempt has succeeded. */
@@ -134,7 +140,8 @@ export class RegistrationOf<C extends Requester = Requester> {
       try {
         return await this.sendFile(session, [...checks, check(drained + this.path, this.isMarked ? -1 : 0)], isFirst);
       } catch (why) {
-        if (!hidesMark(why)) throw why;
+        // A denial of the write without the check names the registered file, and not its mark.
+        if (!(why instanceof Denied || hidesMark(why))) throw why;
       }
     }
     await this.sendFile(session, checks, isFirst);
@@ -183,14 +190,7 @@ export class RegistrationOf<C extends Requester = Requester> {
     await this.readMark();
     const unchanged: Step[] = [];
     for (const path of [this.path, unhealthy + this.path]) {
-      let file: File | undefined;
-      let owner: File | undefined;
-      try {
-        [file, owner] = [await this.read(path), await this.read(links + path)];
-      } catch (why) {
-        if (!(why instanceof Denied) || path === this.path || this.monitor) throw why;
-        continue; // Nodes of older releases let only administrators read /ctl/unhealthy.
-      }
+      const [file, owner] = [await this.read(path), await this.read(links + path)];
       unchanged.push(check(links + path, owner?.rev ?? 0), check(path, file?.rev ?? 0));
       if (!file) continue;
       // A file without a session may be this registration's own, restored from a backup. It counts as such if its value is the same.
@@ -300,24 +300,9 @@ export class RegistrationOf<C extends Requester = Requester> {
   }
 }
 
-/**
- * Keeps a file in the cluster as long as this program runs. If the file is deleted, or the session ends, the registration writes the file
- * again, unless another program has registered under the same name.
- *
- * With a health check, the file exists only while the service is healthy. At other times `/ctl/unhealthy/<path>` has the reason. The file
- * is also missing while "doozer drain" has taken the server out of rotation.
- */
-export class Registration<C extends Requester = WholeClient> extends RegistrationOf<C> {
-  // biome-ignore lint/suspicious/noExplicitAny: as in the prototype of each generic class
-  declare static [Symbol.hasInstance]: InstanceTest<RegistrationOf<any>>;
-}
-
-/**
- * Reports whether an error can mean that the drain mark is not accessible. Nodes up to 1.6.0 let no ordinary user read marks, and for some
- * registered paths the mark's path is invalid.
- */
+/** Reports whether an error can mean that the registered path cannot have a drain mark. */
 function hidesMark(why: unknown): boolean {
-  return why instanceof Denied || (why instanceof DoozerError && ["BAD_PATH", "ISDIR", "NOTDIR"].includes(why.code));
+  return why instanceof DoozerError && ["BAD_PATH", "ISDIR", "NOTDIR"].includes(why.code);
 }
 
 function isSame(a: Content, b: Content): boolean {

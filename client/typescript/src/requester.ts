@@ -4,10 +4,7 @@ import type { SeenChanges } from "./seen.js";
 import type { Sharing } from "./sharing.js";
 import type { Step } from "./steps.js";
 
-/**
- * The part of `Client` on which watches, mirrors, sessions and registrations are built. Programs also implement this interface, so adding a
- * member would break them.
- */
+/** The part of `Client` on which watches, mirrors, sessions and registrations are built. */
 export interface Requester extends Asker {
   readonly sharing: Sharing;
   readonly seenChanges: SeenChanges;
@@ -25,12 +22,3 @@ export interface Declared {}
 
 /** The type `Client`, for modules that cannot import client.ts without a cycle. */
 export type WholeClient = Declared["client"];
-
-/**
- * The type of `Symbol.hasInstance` for a class such as `Registration`, whose base class `Base` has no other instances. With it, a failed
- * `instanceof` test also narrows `Base` out of a union. If a program's subclass adds members, the test narrows to that subclass as usual.
- */
-export type InstanceTest<Base> = <Class extends { prototype: unknown }>(
-  this: Class,
-  value: unknown,
-) => value is keyof Class["prototype"] extends keyof Base ? Base : Class["prototype"];

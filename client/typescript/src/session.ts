@@ -8,7 +8,7 @@ import { atOnce, fileURL, isOutage } from "./nodes.js";
 import { processLabel } from "./process_label.js";
 import { awaitRelease, deleteSession } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
-import type { InstanceTest, Requester, WholeClient } from "./requester.js";
+import type { Requester, WholeClient } from "./requester.js";
 import { signalIn, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
@@ -55,8 +55,12 @@ export interface SessionOptions extends CallOptions {
   persistent?: boolean;
 }
 
-/** The members of `Session`, for any `Requester`. */
-export class SessionOf<C extends Requester = Requester> {
+/**
+ * Ties files and locks to this program: the cluster deletes them when the session ends. The session is renewed in the
+ * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
+ * to others.
+ */
+export class Session<C extends Requester = WholeClient> {
   /** Why the latest renewal has failed. Undefined if it has succeeded. */
   problem: Error | undefined;
 
@@ -64,8 +68,8 @@ export class SessionOf<C extends Requester = Requester> {
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
   private readonly turns = new Map<string, Promise<unknown>>(); // by path of a lock: done when the session no longer has it
-  private readonly held = new Set<LockOf>();
-  private readonly guards = new WeakMap<LockOf, LockGuard>();
+  private readonly held = new Set<Lock<Requester>>();
+  private readonly guards = new WeakMap<Lock<Requester>, LockGuard>();
   private readonly unsaved = new Set<string>(); // locks whose place may be deleted, but not on disk
   private leftLocks = ""; // a glob for the locks whose place this session has deleted, or a lost request may still create
   private [searches] = false; // for the places of such requests, until the session ends
@@ -187,7 +191,7 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Watches the file of a lock after a revision. */
-  private guard(lock: LockOf, after: number): void {
+  private guard(lock: Lock<Requester>, after: number): void {
     const spec = { glob: `${lock.path}/${this.name}-http`, after: String(Math.max(lock.token, after)), seen: lock.token };
     const guard = new LockGuard(spec, this.client.nodes.choice, () => void lock.release()); // an overwritten file must not block the queue
     this.guards.set(lock, guard);
@@ -195,7 +199,7 @@ export class SessionOf<C extends Requester = Requester> {
   }
 
   /** Ends a lock that has another holder. Gives it a guard if it lacks one, or else waits a while for its loss if it is the only lock. */
-  private async readLock(lock: LockOf): Promise<void> {
+  private async readLock(lock: Lock<Requester>): Promise<void> {
     const lacksGuard = this.guards.get(lock)?.hasEnded ?? true;
     let rev = 0;
     if (lacksGuard && this.client.sharing.isOffered) {
@@ -534,7 +538,7 @@ export class SessionOf<C extends Requester = Requester> {
     try {
       await ask(this.client, "POST", "/v1/txn", { durable: 1 }, more);
     } catch (why) {
-      const lacksJournals = why instanceof DoozerError && [400, 501].includes(why.status); // 400: its release does not know them
+      const lacksJournals = why instanceof DoozerError && why.status === 501;
       if (!lacksJournals) throw why;
       await callsUntil(this.client, this.ended).send([step], true);
     }
@@ -548,17 +552,8 @@ export class SessionOf<C extends Requester = Requester> {
   }
 }
 
-/**
- * Ties files and locks to this program: the cluster deletes them when the session ends. The session is renewed in the
- * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
- * to others.
- */
-export class Session<C extends Requester = WholeClient> extends SessionOf<C> {
-  declare static [Symbol.hasInstance]: InstanceTest<SessionOf<any>>;
-}
-
 /** Reports whether the loss of some lock would go unnoticed. */
-function lacksLiveGuard(locks: Set<LockOf>, guards: WeakMap<LockOf, LockGuard>): boolean {
+function lacksLiveGuard(locks: Set<Lock<Requester>>, guards: WeakMap<Lock<Requester>, LockGuard>): boolean {
   for (const lock of locks) if (!guards.get(lock)?.isLive) return true;
   return false;
 }
@@ -593,8 +588,12 @@ function widenGlob(glob: string, path: string): string {
 /** Reports whether an error says that a path has no place, or can have none. A denial proves nothing. */
 const provesNoPlace = (why: unknown): boolean => why instanceof DoozerError && why.status >= 400 && why.status < 500 && !(why instanceof Denied);
 
-/** The members of `Lock`, for any `Requester`. */
-export class LockOf<C extends Requester = Requester> {
+/**
+ * A lock or an election that a session has. A program can be stopped for longer than its session lives. If two holders would do
+ * harm, send `token` with each request to what the lock protects, and refuse lower ones there. For files in Doozer, add
+ * `check` to the transaction.
+ */
+export class Lock<C extends Requester = WholeClient> {
   private readonly loss = new AbortController();
   private released: Promise<void> | undefined;
 
@@ -636,15 +635,6 @@ export class LockOf<C extends Requester = Requester> {
     this.released ??= awaitRelease(this.session.client, this.session.leave(this.path, this.token, this.free));
     return this.released;
   }
-}
-
-/**
- * A lock or an election that a session has. A program can be stopped for longer than its session lives. If two holders would do
- * harm, send `token` with each request to what the lock protects, and refuse lower ones there. For files in Doozer, add
- * `check` to the transaction.
- */
-export class Lock<C extends Requester = WholeClient> extends LockOf<C> {
-  declare static [Symbol.hasInstance]: InstanceTest<LockOf<any>>;
 }
 
 /** The leader of an election. */

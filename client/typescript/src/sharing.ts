@@ -9,7 +9,7 @@
 // - Any other watch begins with a short request that only checks it. So the caller gets the watch's position or its error without
 //   waiting for the next reopening.
 // - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
-//   and its own failover, until it has caught up. That one path handles slow readers, short histories, and full or older nodes.
+//   and its own failover, until it has caught up. That one path handles slow readers, short histories, full nodes, and proxies.
 // - If a proxy buffers or drops the route of shared streams, the client stops sharing for good, since each try would delay changes again.
 // - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
 //   its cause is often overload, to which further handshakes would add.
@@ -96,7 +96,7 @@ export class Sharing {
     return this.misses < maxMisses && performance.now() - this.refusedAt >= unsharedTime;
   }
 
-  /** Notes that a node is too old or too full for a shared stream, or that a proxy forbids it. */
+  /** Notes that a node is too full for a shared stream, or that a proxy forbids it. */
   noteRefusal(): void {
     this.refusedAt = performance.now();
   }

@@ -87,8 +87,8 @@ export const searchPause = [500, 30_000] as const;
  */
 export const searchCalm = 10_000;
 /**
- * Milliseconds without progress after which a request is late if the client has measured no latency yet. A redial to a node of an older
- * release waits at least this long. After this time, a late call also ignores the pause between searches.
+ * Milliseconds without progress after which a request is late if the client has measured no latency yet. A redial waits at least this
+ * long if the answers name no node. After this time, a late call also ignores the pause between searches.
  */
 export const overdue = 3000;
 /** The pause between two hedges of a call doubles up to this many milliseconds. */

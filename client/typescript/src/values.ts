@@ -56,7 +56,6 @@ export function userIn(secret: string): string {
 }
 
 export const fromBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
-export const fromHex = (text: string): Uint8Array => Uint8Array.from(text.match(/../g) ?? [], (digits) => parseInt(digits, 16));
 
 export function toBase64(bytes: Uint8Array): string {
   if (buffers) return buffers.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");

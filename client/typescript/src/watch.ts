@@ -91,7 +91,7 @@ export class Watch {
     return watch;
   }
 
-  /** Sends the watch to a node. With `onlyCheck`, only older nodes answer with a stream. */
+  /** Sends the watch to a node. With `onlyCheck`, the answer is a stream only if a proxy removes that header. */
   private request({ rev, last, inBackground = false }: Start, signal: AbortSignal, onlyCheck = false): Promise<Stream> {
     const { client, glob, progress } = this;
     const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };

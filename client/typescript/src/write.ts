@@ -7,7 +7,6 @@ import { blockedTime, stampFresh } from "./timeouts.js";
 
 const stampPath = "/v1/stamp";
 const stampHeader = "Doozer-Stamp";
-const sessionHeader = "Doozer-Session-Ids"; // Nodes send this header if requests for sessions and locks also accept an id.
 const maxIDs = 16; // the most ids that a `Claim` remembers; with more, it sets `isOpenEnded`
 /**
  * After this many failed requests for a new stamp, a write uses the old one. After this many refusals of a stale stamp, it is sent without
@@ -52,8 +51,6 @@ export class Claim {
 export class Stamps {
   /** The latest stamp from a node. It is "" if the cluster gives no stamps, and undefined before the first answer. */
   latest: string | undefined;
-  /** Whether requests for sessions and locks accept ids, according to the latest answer. */
-  coversSessions = false;
   /**
    * If /v1/stamp has failed, as behind a proxy that blocks it: which of the URL paths of `Write.nextRoute` writes try first instead, and
    * until when.
@@ -79,7 +76,6 @@ export class Stamps {
     if (!stamp && !isExpected) return;
     this.latest = stamp;
     this.receivedAt = performance.now();
-    this.coversSessions = headers.has(sessionHeader);
   }
 
   /** Returns 32 random hex digits. */
@@ -184,7 +180,7 @@ export class Write {
   admit(attempt: object, id: string): { id?: string; stamp?: string } | undefined {
     this.inFlight.delete(attempt); // The same attempt returns here with a newer secret, if the node has refused the first one.
     if (!this.mayResend) return undefined;
-    const stamp = this.claim && !this.stamps.coversSessions ? "" : this.stamps.latest;
+    const stamp = this.stamps.latest;
     if (stamp && this.restarts < maxMisses) this.query ??= this.claim?.current ?? { id, stamp };
     this.claim?.noteUse(this.query);
     this.inFlight.add(attempt);
@@ -210,9 +206,7 @@ export class Write {
 
     const staysOpen = isLost || error instanceof OutcomeUnknown || (error.status === 500 && this.sent > 1);
     if (staysOpen && !this.repeatable) this.unknown = error instanceof OutcomeUnknown ? error : new OutcomeUnknown(error.detail);
-    // A node of an older release refuses the parameters `id` and `stamp` with the status 400.
-    const isOldNode = error.status === 400 && !headers?.has(this.claim ? sessionHeader : stampHeader);
-    if (headers && (isOldNode || error.reason === "STALE_STAMP")) {
+    if (headers && error.reason === "STALE_STAMP") {
       if (this.claim) this.claim.current = undefined;
       this.stamps.note(headers, true);
       this.isStale = true;

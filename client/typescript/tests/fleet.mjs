@@ -7,17 +7,6 @@ import { ignoreStalls, skip } from "./stalls.mjs";
 ignoreStalls();
 const full = { status: 503, error: "OTHER", detail: "in other words", reason: "NODE_FULL" };
 
-/** A node of an older release refuses to send whole values. */
-async function checkOldWalk(node) {
-  node.refusals.set("/v1/walk?glob=%2Fm%2F*&values=1", { status: 400, error: "OTHER", detail: "unknown parameter" });
-  node.files = [
-    { path: "/m/a", rev: 2, text: "the", cut: true },
-    { path: "/m/b", rev: 3, hex: "21" },
-  ];
-  const { files } = await new Client(node.url).walk("/m/*");
-  assert.deepEqual([files[0].text, files[1].text, node.asked.length], ["the whole value", "!", 3]);
-}
-
 /** A beat with the id of the latest change is no sign of a node that is behind. */
 async function checkBeatAfterChange(node) {
   const mirror = await new Client(node.url, { timeout: 60_000 }).mirror("/m/*");
@@ -58,12 +47,10 @@ async function checkProxyWithoutRoute(node) {
   console.warn = warn;
 }
 
-/** A mirror is not returned without a watch. The error has its reason, also from a node that sends none. */
+/** A mirror is not returned without a watch. The error has its reason. */
 async function checkRefusedWatch(node) {
-  for (const refusal of [full, { status: 503, error: "OTHER", detail: "too many streams are open" }]) {
-    node.refusals.set("/v1/watch", refusal);
-    await assert.rejects(new Client(node.url, { timeout: 1500 }).mirror("/m/*"), (why) => why instanceof Unavailable && why.reason === "NODE_FULL");
-  }
+  node.refusals.set("/v1/watch", full);
+  await assert.rejects(new Client(node.url, { timeout: 1500 }).mirror("/m/*"), (why) => why instanceof Unavailable && why.reason === "NODE_FULL");
 }
 
 /** A watch pauses for a random part of a limit that doubles. Meanwhile a session is renewed, and no file is read again. */
@@ -127,7 +114,7 @@ async function checkRightsChange(node) {
 /** A node that is cut off accepts a new watch, too. That does not end the problem of a mirror. */
 async function checkCutOff(node) {
   const mirror = await new Client(node.url, { timeout: 1500 }).mirror("/m/*");
-  node.refusals.set("/v1/walk", { status: 503, error: "OTHER", detail: "no quorum" });
+  node.refusals.set("/v1/walk", { status: 503, error: "OTHER", detail: "no quorum", reason: "NO_QUORUM" });
   node.stream.write(`: up to here\nid: ${node.rev}\n\n`);
   await until("the mirror notices it", () => mirror.problem);
 
@@ -144,7 +131,7 @@ async function checkCutOff(node) {
 }
 
 const ofProxies = [checkProxyWithoutPost, checkProxyWithoutRoute];
-for (const check of [checkCutOff, ...ofProxies, checkBeatAfterChange, checkOldWalk, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
+for (const check of [checkCutOff, ...ofProxies, checkBeatAfterChange, checkRefusedWatch, checkPauses, checkSpread, checkRightsChange]) {
   const node = await new FakeNode().start();
   await check(node);
   node.close();

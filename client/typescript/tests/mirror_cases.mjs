@@ -30,7 +30,7 @@ class Steps {
 
 const refusals = {
   TOO_LATE: { status: 410, error: "TOO_LATE" },
-  DENIED: { status: 403, error: "OTHER", detail: "permission denied" },
+  DENIED: { status: 403, error: "OTHER", detail: "permission denied", reason: "PERMISSION_DENIED" },
 };
 
 /** Starts a node that sends the steps of one case. Undefined ends a watch. */
@@ -70,7 +70,7 @@ async function startNode(steps) {
     } else if (url.startsWith("/v1/walk")) {
       const step = await steps.take();
       [rev, last] = [step.rev, ""];
-      sendJSON(200, { rev, files: Object.entries(step.files).map(([path, [text, rev]]) => ({ path, text, rev })) });
+      sendJSON(200, { rev, files: Object.entries(step.files).map(([path, [value, rev]]) => ({ path, value, rev })) });
     } else if (refusal) {
       const { status, ...told } = refusal;
       refusal = undefined;

@@ -28,6 +28,7 @@ const okWith = (headers) => json(200, { rev: 7, session: "s", lease_ms: 30_000 }
 const ok = okWith(stamped);
 const refusal = (status, reason, headers = stamped) => json(status, { error: "OTHER", reason }, headers);
 const stale = refusal(409, "STALE_STAMP", { "Doozer-Stamp": "second" });
+const noIDs = refusal(409, "STALE_STAMP", {}); // of a cluster whose format has no ids
 const quota = refusal(507, "OVER_QUOTA");
 const recorded = (status, reason) => refusal(status, reason, { ...stamped, "Doozer-Recorded": "1" });
 const lost = () => Promise.reject(new Error("connection reset"));
@@ -88,8 +89,8 @@ for (const [name, answers, result, stamps] of [
   ["stale after a lost answer", [lost, stale], OutcomeUnknown, same(2)],
   ["stale while an attempt is in flight", [slow(5000, ok), stale], 7, same(2)],
   ["stale, and then a mistake of a node", [slow(200, refusal(500)), stale], OutcomeUnknown, same(2)],
-  ["an old node", [refusal(400, "", {}), lost], OutcomeUnknown, ["first", undefined]],
-  ["an old node after a lost answer", [lost, refusal(400, "", {})], OutcomeUnknown, same(2)],
+  ["a cluster without ids", [noIDs, lost], OutcomeUnknown, ["first", undefined]],
+  ["a cluster without ids after a lost answer", [lost, noIDs], OutcomeUnknown, same(2)],
   ["a slow cluster", [slow(9900, ok)], 7, same(3)],
   ["a silent cluster", [silent], OutcomeUnknown, same(3)],
 ]) {
@@ -216,7 +217,7 @@ for (const [name, client, call, least, most] of [
 }
 
 // Sessions and locks fail over as quickly as writes, with one id. At an only address, calls pass four silent connections.
-const named = { ...stamped, "Doozer-Node": "A", "Doozer-Session-Ids": "1" };
+const named = { ...stamped, "Doozer-Node": "A" };
 const current = (told, headers = named) => json(200, { rev: 7, session: "s", lease_ms: 30_000, held: true, token: 7, leader: null, ...told }, headers);
 for (const [nodes, failures, most] of [[[0, 1, 2], [silent], 160], [[0], Array(4).fill(silent), 900]]) {
   for (const call of [() => db.get("/a"), () => db.delete("/a"), () => db.session(), (own) => own.lock("/l"), (own) => own.lock("/l", 0), (own) => own.close()]) {
@@ -257,10 +258,10 @@ await db.session();
 assert.ok(now - begun < 1020 && asked.at(-1).id, `${sent("at")}`);
 await db.close();
 
-// An older node refuses the id of a lock. The session looks for the place of a lost request without one as long as it lives.
+// A cluster whose format has no ids refuses the id of a lock. The session looks for the place of a lost request without one as long as it lives.
 db = await connect(current());
 const old = await db.session();
-answerWith(refusal(400), lost, current({}, stamped));
+answerWith(noIDs, lost, current({}, { "Doozer-Node": "A" }));
 await (await old.lock("/l")).release();
 assert.deepEqual(sent("stamp").slice(0, 3), ["first", undefined, undefined]);
 await sleep(300_000);
@@ -309,13 +310,13 @@ for (const timeout of [1000, 2000, 4200]) {
 }
 
 // Many lost requests without an id share one search for their places.
-db = await connect();
+db = await connect(okWith({}));
 const worker = await db.session();
 for (let job = 0; job < 40; job++) {
-  answerWith(lost, current({}, stamped));
+  answerWith(lost, current({}, {}));
   await (await worker.lock(`/jobs/${job}`)).release();
 }
-const withLinks = (files) => ({ path }) => (path.startsWith("/v1/files") ? refusal(404) : current({ files }, stamped))();
+const withLinks = (files) => ({ path }) => (path.startsWith("/v1/files") ? refusal(404, "", {}) : current({ files }, {}))();
 answerWith(withLinks([]));
 await sleep(300_000);
 answerWith(withLinks([{ path: "/ctl/link/jobs/0/s-http", rev: 7, value: "s" }]));

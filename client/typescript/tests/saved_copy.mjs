@@ -11,7 +11,7 @@ const DAY = 86_400_000;
 const secret = "kim:s3cret-of-twenty-letters";
 const user = createHash("sha256").update("kim").digest("hex");
 const down = { status: 503, error: "READONLY" };
-const denied = { status: 401, error: "OTHER", detail: "permission denied" };
+const denied = { status: 401, error: "OTHER", detail: "permission denied", reason: "PERMISSION_DENIED" };
 const save = "copies/m.json";
 const warnings = [];
 console.warn = (text) => warnings.push(text);

@@ -98,7 +98,7 @@ class Client(RegisteringClient):
         return run_blocking(self._get(path, rev, local))
 
     def stat(self, path: str) -> Stat:
-        """Return the size, the revision, the lifetime and the remaining lifetime of a file. Nodes of older releases send no lifetimes."""
+        """Return the size, the revision, the lifetime and the remaining lifetime of a file."""
         return run_blocking(self._stat(path))
 
     def list(self, path: str = "/") -> builtins.list[Entry]:

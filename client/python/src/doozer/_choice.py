@@ -115,7 +115,7 @@ class Choice:
 
     @property
     def poll_time(self) -> int:
-        """The seconds that a long poll for a lock or a leader waits. Short polls help only with newer nodes, which send their names."""
+        """The seconds that a long poll for a lock or a leader waits. Short polls help only if the answers name their nodes."""
         return min(QUICK_WAIT + ceil(self.crowd.spread), WAIT) if self.redials.node else WAIT
 
     def is_check_due(self, since_check: float) -> bool:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ._attempts import Attempts
-from ._errors import DoozerError, NotFound, error_of
+from ._errors import NotFound, error_of
 from ._inbox import Budget
 from ._nodes import Nodes
 from ._request import Answer, Query, file_url
@@ -209,28 +209,15 @@ class BaseClient:
         check_glob(glob)
         files: list[File] = []
         after, rev, timeout = None, None, timeout or self.timeout
-        whole: Query = {"values": 1, "limit": MAX_WALK}
         while True:
-            try:
-                answer = await self._nodes.ask("GET", "/v1/walk", {"glob": glob, "after": after, "rev": rev, **whole}, timeout=timeout)
-            except DoozerError as why:
-                if why.status != 400 or not whole:
-                    raise
-                whole = {}  # nodes of older releases do not know the parameter, and send the beginning of each value
-                continue
+            query: Query = {"glob": glob, "after": after, "rev": rev, "values": 1, "limit": MAX_WALK}
+            answer = await self._nodes.ask("GET", "/v1/walk", query, timeout=timeout)
             if "doozer-directory" in answer.fields:
                 note_directory(glob)
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:
-                value = (await self._get(file["path"], rev)).value if file.get("cut") else _walked_value(file)
-                files.append(File(file["path"], value, file["rev"]))
+                files.append(File(file["path"], value_in(file), file["rev"]))
                 self._seen_changes.note(rev, file["path"], file["rev"])
             if after is None:
                 return Walk(files, rev)
-
-
-def _walked_value(file: dict[str, Any]) -> bytes:
-    if "value" in file or "base64" in file:
-        return value_in(file)
-    return bytes.fromhex(file["hex"]) if "hex" in file else str(file.get("text", "")).encode()

@@ -27,7 +27,7 @@ class DoozerError(Exception):
         self.code = code  # the error's name in Doozer's protocol
         self.detail = detail
         self.status = status  # the HTTP status; 0 without an answer
-        self.reason = ""  # a stable name for some errors, such as NODE_FULL; nodes of older releases send none
+        self.reason = ""  # a stable name for some errors, such as NODE_FULL
 
     def __str__(self) -> str:
         words, keyword = _CODE_TEXTS.get(self.code, ("", ""))

@@ -133,9 +133,6 @@ OVERDRAFT = 4
 # In a crowd, REDIAL_SPREADS * spread is added to REDIAL_REFILL. A call also waits that long before it redials, up to LONG_SILENCE.
 REDIAL_SPREADS = 4
 
-# Older nodes send no reason RECOVERED. Their error text begins with these words.
-_RECOVERED = "the cluster has recovered since"
-
 
 class StaleStamp(Exception):
     """A node has refused the stamp of a write as too old, so the write has to start again with a new id and stamp.
@@ -161,7 +158,7 @@ class Failure(NamedTuple):
         """Classify an error that a node or a proxy has sent. is_recorded says that the cluster keeps it as the write's result."""
         if is_recorded or error.reason == "NOT_DURABLE":
             return cls("recorded", error)
-        is_own = isinstance(error, TooLate) and error.reason not in FINAL and not error.detail.startswith(_RECOVERED)
+        is_own = isinstance(error, TooLate) and error.reason not in FINAL
         return cls("too late" if is_own else "refused", error)
 
     @classmethod
@@ -384,7 +381,7 @@ class Redials:
     """
 
     def __init__(self) -> None:
-        self.node = ""  # the node name in the latest answer; nodes of older releases send none
+        self.node = ""  # the node name in the latest answer; empty before the first answer, or if a proxy removes it
         self.helped_at = -inf  # when a redial was last answered before the late attempt that caused it
         self.count = 0  # the number of redials so far
         self._is_balanced = False  # true once different nodes have answered, which shows a load balancer

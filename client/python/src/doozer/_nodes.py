@@ -32,7 +32,7 @@ from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
 from ._slips import check_tls
-from ._stamps import MAX_FAILURES, SESSION_IDS, STAMP, Stamps, StampSearch
+from ._stamps import MAX_FAILURES, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
@@ -173,7 +173,7 @@ class Nodes:
     @property
     def takes_claims(self) -> bool:
         """Whether a request for a lock can have an id, and the header AT_ONCE."""
-        return self._stamps.covers_sessions
+        return self._stamps.is_offered
 
     def _pool_of(self, index: int) -> Pool:
         """Return the pool of a node. A forked process has neither the connections of its parent, nor its requests."""
@@ -442,7 +442,7 @@ class Nodes:
         except (Unavailable, Denied):
             if attempts.is_needed() or time.monotonic() >= failover.end:
                 raise
-        except DoozerError:  # an older node, or a proxy that forbids the route
+        except DoozerError:  # a proxy that forbids the route
             if self._stamps.is_due():
                 self._stamps.note("")
         return failover.end
@@ -689,8 +689,7 @@ class Nodes:
                 error._path = request.path_of(error)
                 is_free = answer.frees_connection()
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
-                offer = SESSION_IDS if request.is_of_session else STAMP
-                if request.has_id and (error.reason == "STALE_STAMP" or (error.status == 400 and offer not in told)):  # older nodes refuse ids
+                if request.has_id and error.reason == "STALE_STAMP":
                     self._stamps.note(told.get(STAMP, ""))
                     return Failure("stale", error)
                 return Failure.of_answer(error, "doozer-recorded" in told)
@@ -722,7 +721,6 @@ class Nodes:
             self.note_sickness(index, told.get("doozer-sick"))
         if STAMP in told or (status // 100 == 2 and request.path.startswith("/v1/")):
             self._stamps.note(told.get(STAMP, ""))
-            self._stamps.covers_sessions = SESSION_IDS in told
             self.crowd.note_spread(told.get("doozer-spread", ""), request.is_renewal)
         if "doozer-crowded" in told:
             self.choice.note_crowded(index)

@@ -52,11 +52,8 @@ def service_path(service: str, name: str) -> str:
 
 
 def _hides_mark(why: DoozerError) -> bool:
-    """Return whether an error can mean that the client cannot read its drain mark.
-
-    Nodes up to 1.6.0 deny users access to the marks, and some paths cannot have a mark.
-    """
-    return isinstance(why, Denied) or why.code in ("BAD_PATH", "ISDIR", "NOTDIR")
+    """Return whether an error can mean that the registered path cannot have a drain mark."""
+    return why.code in ("BAD_PATH", "ISDIR", "NOTDIR")
 
 
 class RegisteringClient(BaseClient, ABC):
@@ -169,7 +166,8 @@ class BaseRegistration:
             try:
                 return await self._send(session, [*checks, check(DRAINED + self.path, ANY if self._is_marked else MISSING)], not checks)
             except DoozerError as why:
-                if not _hides_mark(why):
+                # A denial of the write without the check names the registered file, and not its mark.
+                if not (isinstance(why, Denied) or _hides_mark(why)):
                     raise
         await self._send(session, checks, not checks)
 
@@ -215,12 +213,7 @@ class BaseRegistration:
         await self._read_mark()  # Read the drain mark after rev. A later drain rewrites the file, so the watch from rev on reports it.
         unchanged = []
         for path in (self.path, UNHEALTHY + self.path):
-            try:
-                file, owner = await self._read(path), await self._read(LINKS + path)
-            except Denied:
-                if path == self.path or self._monitor is not None:
-                    raise
-                continue  # Nodes of older releases let only administrators read the file under UNHEALTHY.
+            file, owner = await self._read(path), await self._read(LINKS + path)
             unchanged += [check(place, MISSING if found is None else found.rev) for place, found in ((LINKS + path, owner), (path, file))]
             if file is None:
                 continue

@@ -22,7 +22,7 @@ Query = Mapping[str, Union[str, int, None]]
 
 STAMP_PATH = "/v1/stamp"
 WATCHES = "/v1/watches"
-CHECK = "Doozer-Check"  # With this header, a node only checks a watch, and sends no events. Older nodes ignore it.
+CHECK = "Doozer-Check"  # With this header, a node only checks a watch, and sends no events.
 AT_ONCE = {"Prefer": "wait=0"}  # With this header, a request for a lock joins the lock's queue, and is answered at once.
 
 # matches an ETag with a revision, such as "7" or W/"7-gzip", but not the tags of other web servers.

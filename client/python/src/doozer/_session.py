@@ -654,7 +654,7 @@ class BaseSession:
         try:
             await self.client._nodes.ask("POST", "/v1/txn", {"durable": 1}, body, headers, timeout)
         except DoozerError as why:
-            if why.status not in (400, 501):  # the cluster has no journals, or its release does not know them
+            if why.status != 501:  # the cluster has no journals
                 raise
             await self.client._send([step], repeatable=True, timeout=timeout)
 

@@ -96,7 +96,7 @@ class Sharing:
         return self.misses < MAX_MISSES and time.monotonic() - self._refused_at >= UNSHARED_TIME
 
     def note_refusal(self) -> None:
-        """Note that a node is too old or too full for a shared stream, or that a proxy forbids it."""
+        """Note that a node is too full for a shared stream, or that a proxy forbids it."""
         self._refused_at = time.monotonic()
 
     def take_place(self, key: object) -> bool:

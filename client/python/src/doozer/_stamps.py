@@ -15,7 +15,6 @@ from ._request import Query, Request
 from ._timeouts import BLOCKED_TIME, STAMP_AGE
 
 STAMP = "doozer-stamp"
-SESSION_IDS = "doozer-session-ids"  # A node sends this header if its routes for sessions and locks also accept an id.
 MAX_IDS = 16  # the most ids that a Claim remembers; with more, the claim becomes open-ended
 MAX_FAILURES = 3  # A write is sent without a stamp after this many stale stamps, or this many errors of a proxy in place of a stamp.
 
@@ -47,9 +46,13 @@ class Stamps:
 
     def __init__(self) -> None:
         self._stamp = ""
-        self.covers_sessions = False  # true if the latest answer had the header SESSION_IDS
         self._due_at = -inf
         self.route, self.route_until = 0, -inf  # which of its three requests a StampSearch tries first, and until when
+
+    @property
+    def is_offered(self) -> bool:
+        """Whether the latest answer had a stamp, so that writes can have ids."""
+        return bool(self._stamp)
 
     def is_due(self) -> bool:
         """Return whether a write first has to fetch a stamp, which is the recent token from a node that its id needs."""
@@ -64,7 +67,7 @@ class Stamps:
 
         New ids come from os.urandom, because the module random would repeat them in programs that seed it.
         """
-        stamp = self._stamp if self.covers_sessions or not write.is_of_session else ""
+        stamp = self._stamp
         identity = (claim and claim.current or {"id": os.urandom(16).hex(), "stamp": stamp}) if stamp else None
         if claim is not None:
             claim.note_use(identity)

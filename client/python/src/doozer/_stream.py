@@ -47,7 +47,7 @@ class Stream:
         named = answer.fields.get("doozer-beat-ms", "")
         # The longest time between two events, in seconds, that the node has promised.
         self.beat = int(named) / 1000 if named.isdecimal() else BEAT
-        # The position after which the watch begins; empty if the node is too old for shared streams.
+        # The position after which the watch begins; empty if a proxy has removed the header.
         self.position = answer.fields.get("doozer-position", "")
         self.is_of_directory = "doozer-directory" in answer.fields
         # True if the node has only checked the watch, so that there are no events and no connection.

@@ -82,7 +82,7 @@ func (b *fakeBalancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case file == "/refused" && !b.hasRefused:
 		b.hasRefused = true
 		w.WriteHeader(http.StatusServiceUnavailable)
-		io.WriteString(w, `{"error":"OTHER","detail":"no quorum"}`)
+		io.WriteString(w, `{"error":"OTHER","detail":"no quorum","reason":"NO_QUORUM"}`)
 	case file == "/refused" && before != "/pair":
 		w.WriteHeader(http.StatusNotFound)
 		io.WriteString(w, `{"error":"NOENT","detail":"the connection to the other node was closed"}`)

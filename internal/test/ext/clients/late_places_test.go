@@ -76,11 +76,11 @@ func (p *pausingProxy) resume() {
 }
 
 // A request that resumes after the library has given it up leaves no place in a queue, and ends no
-// later lock. That also holds at older nodes, which take no ids.
+// later lock. That also holds if the answers have no stamp, so that requests have no ids.
 func TestAbandonedRequestsOfLocks(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	for mode, hidden := range map[string][]string{"ids": nil, "plain": {"Doozer-Stamp", "Doozer-Session-Ids"}} {
+	for mode, hidden := range map[string][]string{"ids": nil, "plain": {"Doozer-Stamp"}} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			inEachHTTPClient(t, "late_places", func(t *testing.T, command []string) {

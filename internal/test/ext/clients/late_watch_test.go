@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,7 +50,7 @@ func TestWatchesOfOtherLanguagesAskOtherNodes(t *testing.T) {
 
 // endLate runs a program in a folder, once for each reason for "too late".
 func endLate(t *testing.T, dir string, command ...string) {
-	for _, detail := range []string{"no history", proto.DetailRecovered + ": why"} {
+	for reason, detail := range map[proto.Reason]string{"": "no history", proto.ReasonRecovered: "a recovery"} {
 		var refused atomic.Pointer[time.Time]
 		var askedLater atomic.Int64
 		late := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -65,7 +64,7 @@ func endLate(t *testing.T, dir string, command ...string) {
 			}
 			refused.Store(new(time.Now()))
 			w.WriteHeader(http.StatusGone)
-			fmt.Fprintf(w, `{"error":"TOO_LATE","detail":%q}`, detail)
+			fmt.Fprintf(w, `{"error":"TOO_LATE","detail":%q,"reason":%q}`, detail, reason)
 		}))
 		defer late.Close()
 		starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -81,7 +80,7 @@ func endLate(t *testing.T, dir string, command ...string) {
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
 		assert.Equal(t, []any{"7\n" + detail + "\n", nil}, []any{string(out), err})
-		if strings.HasPrefix(detail, proto.DetailRecovered) {
+		if reason == proto.ReasonRecovered {
 			assert.Equal(t, int64(0), askedLater.Load())
 		} else {
 			assert.T(t, askedLater.Load() > 0 && time.Since(*refused.Load()) >= time.Second, askedLater.Load())

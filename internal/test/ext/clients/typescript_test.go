@@ -190,7 +190,7 @@ func bodyAt(url string) string {
 	return string(body)
 }
 
-// Libraries for each release compile, with declarations, against the package as npm publishes it.
+// A user's library compiles, with declarations, against the package as npm publishes it.
 func TestTypeScriptLibraryCompiles(t *testing.T) {
 	t.Parallel()
 	testenv.SkipIfShort(t)
@@ -199,16 +199,14 @@ func TestTypeScriptLibraryCompiles(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
 		mkdir "$1/source" "$1/node_modules"
 		cp -R src package.json tsconfig.json "$1/source"
-		cp tests/library*.ts "$1"
+		cp tests/library.ts "$1"
 		cd "$1/source"
 		npm pack --offline --no-update-notifier --cache ../cache
 		cd ..
 		tar -xzf source/*.tgz
 		mv package node_modules/doozer-client
 		echo '{"type": "module"}' >package.json
-		check="tsc --strict --declaration --skipDefaultLibCheck --module nodenext --target es2022"
-		$check library.ts library_1_4.ts
-		$check library_1_2.ts # a program extends a class under only one of its names`, "sh", t.TempDir())
+		tsc --strict --declaration --skipDefaultLibCheck --module nodenext --target es2022 library.ts`, "sh", t.TempDir())
 	cmd.Dir = clients + "/typescript"
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))

@@ -78,7 +78,7 @@ func TestBeginInRemovedFolder(t *testing.T) {
 	assert.T(t, Locked(dir))
 	saveTreeAt(t, dir, revision(5))
 	j.Keep()
-	assert.Equal(t, nil, KeepID(dir, id, 0))
+	assert.Equal(t, nil, new(Disk).KeepID(dir, id, 0))
 	put(t, j, 6, 8, 1)
 	assert.Equal(t, nil, j.CheckFiles())
 	latest, err := LoadLatest(dir)

@@ -97,10 +97,6 @@ func (d Disk) CreateID(dir string, mode fs.FileMode) (id string, err error) {
 
 // KeepID writes the id file of a journal again if it was removed while the journal was in use. Call it
 // only when the directory has everything that the journal has reported as durable.
-func KeepID(dir, id string, mode fs.FileMode) error { return Disk{}.KeepID(dir, id, mode) }
-
-// KeepID writes the journal's id file again if it is missing, like the package-level KeepID, but on the
-// file system d.
 func (d Disk) KeepID(dir, id string, mode fs.FileMode) error {
 	if _, err := d.ReadID(dir); !errors.Is(err, ErrNoID) {
 		return err

@@ -258,10 +258,6 @@ func (a *Archive) LatestID() string {
 // Stamp returns a text that changes whenever the journal in a directory grows. It reads hardly any
 // content, so callers can compare stamps to find out whether LoadLatest would return a newer state. Take
 // it before LoadLatest.
-func Stamp(dir string) (string, error) { return Disk{}.Stamp(dir) }
-
-// Stamp returns a text that changes whenever the journal in dir grows, like the package-level Stamp, but
-// on the file system d.
 func (d Disk) Stamp(dir string) (string, error) {
 	segs, snaps, err := d.listFiles(dir)
 	if err != nil {

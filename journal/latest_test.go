@@ -119,7 +119,7 @@ func TestStamp(t *testing.T) {
 	var last string
 	grown := func() bool {
 		t.Helper()
-		s, err := Stamp(dir)
+		s, err := new(Disk).Stamp(dir)
 		assert.Equal(t, nil, err)
 		before := last
 		last = s

@@ -35,7 +35,7 @@ func TestAhead(t *testing.T) {
 			assert.Equal(t, 0, len(damage)+len(gaps))
 		}
 		sizes[len(mustRead(t, segments(t, dir)[0]))] = true
-		stamp, err := Stamp(dir)
+		stamp, err := new(Disk).Stamp(dir)
 		assert.Equal(t, nil, err)
 		stamps[stamp] = true
 	}

@@ -13,7 +13,7 @@ import (
 // each record, and the head of each segment, names the revision that was durable when it was written.
 // If that is beyond the damage, data was lost.
 //
-// Earlier releases ignore these fields, and their files prove nothing. Neither do the files between
+// The files of earlier releases lack these fields, and prove nothing. Neither do the files between
 // Begin and Keep, because they are useless without their snapshot.
 
 // provenRev returns the revision that the next record or segment head may declare as durable. It returns

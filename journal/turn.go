@@ -31,12 +31,6 @@ var (
 // Reserve reserves the journal in an existing directory for a standalone writer, which no node has
 // started. It waits until no node's writer uses the journal. The reservation lasts until release is
 // called. Error: ErrLocked, if another standalone writer has reserved the journal.
-func Reserve(ctx context.Context, dir string) (release func() error, err error) {
-	return Disk{}.Reserve(ctx, dir)
-}
-
-// Reserve reserves the journal in dir for a standalone writer, like the package-level Reserve, but on
-// the file system d.
 func (d Disk) Reserve(ctx context.Context, dir string) (release func() error, err error) {
 	reserved, err := d.lockFile(dir, reservedName)
 	if err != nil {
@@ -63,10 +57,6 @@ type Turn struct {
 // TakeTurn gives a writer that a node has started the right to write the journal in an existing
 // directory. It returns ErrReserved if a standalone writer has the journal, and ErrOtherTurn if another
 // node's writer has it.
-func TakeTurn(dir string) (*Turn, error) { return Disk{}.TakeTurn(dir) }
-
-// TakeTurn gives a writer that a node has started the right to write the journal in dir, like the
-// package-level TakeTurn, but on the file system d.
 func (d Disk) TakeTurn(dir string) (*Turn, error) {
 	if d.isLocked(dir, reservedName) {
 		return nil, ErrReserved

@@ -8,7 +8,7 @@ import (
 
 // The versions of the file format. A file's head holds its version. A program refuses a file with a
 // higher version than it knows, because it would misread the tree. A file has the lowest version that
-// its content allows, so that older releases can read it.
+// its content allows.
 const (
 	formatVersion    = 1
 	successorVersion = 2 // a segment with the first record of a recovered cluster

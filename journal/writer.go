@@ -28,7 +28,6 @@ type Config struct {
 	// snapshot when it is needed.
 	Quick bool
 	// Ahead pads the open segment with zeros, which makes syncs of small batches faster: see segmentFile.
-	// Nodes of older releases must not read the journal meanwhile.
 	Ahead bool
 	Disk  Disk // the file system of the journal; the zero Disk is the real one
 }

@@ -214,7 +214,7 @@ func TestNodeWithCopiedJournalGivesUp(t *testing.T) {
 		nodes, ids := recoverableCluster(t, 0)
 		h := newJournalHosts(t, 1)[0]
 		h.cfg.Attach, h.cfg.Members, h.cfg.Recover = []string{nodes[0].Started.Addr}, 3, t.TempDir()
-		assert.Equal(t, nil, journal.KeepID(h.cfg.Recover, ids[2], 0o700))
+		assert.Equal(t, nil, new(journal.Disk).KeepID(h.cfg.Recover, ids[2], 0o700))
 		h.on()
 		poll.Until(t, "it waits", func() bool { return h.logs.count("an operator: this node and ") > 0 })
 		assert.Equal(t, 0, h.logs.count("msg=registered"))

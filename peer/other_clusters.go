@@ -270,7 +270,7 @@ func (n *node) reportConflicts(ctx context.Context, replies []recovery.Reply) {
 	var conflicts []proto.Conflict
 	var highest int64
 	for _, r := range replies {
-		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) && !n.servesNextTo(ctx, own, r) {
+		if !n.isServing() || r.Journal == "" || !recovery.InConflict(own, r) {
 			continue
 		}
 		c := proto.Conflict{Addr: r.Addr, Cluster: r.State.Cluster, Own: own.State.Cluster,
@@ -320,12 +320,6 @@ func (n *node) recordOtherRev(ctx context.Context, rev int64) bool {
 	_, read := v.Get(ctl.Above) // The write is conditional, since another node may record a higher revision meanwhile.
 	_, err := n.setMembersFile(ctx, ctl.Above, read, strconv.AppendInt(nil, rev, 10))
 	return err == nil
-}
-
-// servesNextTo reports whether this cluster still works although a later one has quorum. That shows a
-// conflict with a node of an older release, which does not report its cluster's ancestry.
-func (n *node) servesNextTo(ctx context.Context, own, other recovery.Reply) bool {
-	return other.Quorum && own.State.IsContinuedBy(other.State) && n.hasQuorum(ctx) && n.CatchUp(ctx) == nil
 }
 
 // recordLoss adds to the report of the latest recovery that it has lost writes, which holder still has.

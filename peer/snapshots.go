@@ -46,7 +46,7 @@ func (n *node) sendSnapshot(conn *proto.Conn, hello *proto.Hello) {
 	m.Urgent, m.Offered = n.isCopyUrgent, hello.Offered
 	m.StartFrom(n.st, hello.Base)
 	begun := time.Now()
-	if err := snapshot.Send(conn, handshake.Version(hello), m, n.learnedSince, n.copies); err != nil {
+	if err := snapshot.Send(conn, m, n.learnedSince, n.copies); err != nil {
 		n.linkLog.Info("a snapshot transfer was aborted", "by", conn.RemoteAddr(), "err", err)
 		return
 	}

@@ -10,11 +10,12 @@
 package proto
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -81,7 +82,7 @@ func (Stage) EnumDescriptor() ([]byte, []int) {
 // peer/internal/handshake/handshake.go.
 type Hello struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                           // the oldest version of the peer protocol that the sender supports
+	Version         uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`                                           // the oldest version of the peer protocol whose hello the sender reads
 	Cluster         string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`                                            // the cluster's name
 	Alpha           int64                  `protobuf:"varint,3,opt,name=alpha,proto3" json:"alpha,omitempty"`                                               // the size of the window
 	Id              string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`                                                      // the sender's id
@@ -90,28 +91,27 @@ type Hello struct {
 	Snapshot        bool                   `protobuf:"varint,7,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                         // this connection requests one snapshot, and then ends
 	Want            string                 `protobuf:"bytes,8,opt,name=want,proto3" json:"want,omitempty"`                                                  // the id of the node that the caller wants to reach; empty for any
 	Nonce           []byte                 `protobuf:"bytes,9,opt,name=nonce,proto3" json:"nonce,omitempty"`                                                // random bytes for the other node's proof
-	Stage           Stage                  `protobuf:"varint,10,opt,name=stage,proto3,enum=doozer.Stage" json:"stage,omitempty"`                            // the sender's progress; older releases do not send it
+	Stage           Stage                  `protobuf:"varint,10,opt,name=stage,proto3,enum=doozer.Stage" json:"stage,omitempty"`                            // the sender's progress
 	Seeds           []string               `protobuf:"bytes,11,rep,name=seeds,proto3" json:"seeds,omitempty"`                                               // while the sender searches for its cluster: the addresses in its -a flag, sorted
 	Members         uint32                 `protobuf:"varint,12,opt,name=members,proto3" json:"members,omitempty"`                                          // while the sender searches: the planned number of members
 	Newest          uint32                 `protobuf:"varint,15,opt,name=newest,proto3" json:"newest,omitempty"`                                            // the newest version that the sender supports; 0 if it is the oldest one
-	Via             string                 `protobuf:"bytes,16,opt,name=via,proto3" json:"via,omitempty"`                                                   // nodes that support only older versions must be upgraded to this release first
-	ReadsTakeSecret bool                   `protobuf:"varint,17,opt,name=reads_take_secret,json=readsTakeSecret,proto3" json:"reads_take_secret,omitempty"` // the sender's setting; sent from version 5 on
+	Via             string                 `protobuf:"bytes,16,opt,name=via,proto3" json:"via,omitempty"`                                                   // the sender's release; see peer/internal/handshake/version.go for when it is empty
+	ReadsTakeSecret bool                   `protobuf:"varint,17,opt,name=reads_take_secret,json=readsTakeSecret,proto3" json:"reads_take_secret,omitempty"` // the sender's setting
 	Journal         string                 `protobuf:"bytes,18,opt,name=journal,proto3" json:"journal,omitempty"`                                           // the id of the journal next to the sender, if it can recover the tree from one
 	Offer           *Offer                 `protobuf:"bytes,19,opt,name=offer,proto3" json:"offer,omitempty"`                                               // in answers: what a node without a tree has to know to recover the cluster
 	Offered         bool                   `protobuf:"varint,20,opt,name=offered,proto3" json:"offered,omitempty"`                                          // the snapshot is to have the state in the offer of the other node
 	Tree            string                 `protobuf:"bytes,21,opt,name=tree,proto3" json:"tree,omitempty"`                                                 // the id of the sender's cluster, if recovery is on there: nodes of two successors do not link
-	Has             *TreeState             `protobuf:"bytes,22,opt,name=has,proto3" json:"has,omitempty"`                                                   // older releases send it in place of base; this one ignores it
 	// While the secret for writes is being set or replaced: see doc/security.md.
 	Proofs        [][]byte   `protobuf:"bytes,23,rep,name=proofs,proto3" json:"proofs,omitempty"`                                     // further proofs, by newer secrets than that of proof
 	OfferedNonce  []byte     `protobuf:"bytes,24,opt,name=offered_nonce,json=offeredNonce,proto3" json:"offered_nonce,omitempty"`     // takes the place of nonce if the sender also accepts nodes without a secret
 	SecretChanges bool       `protobuf:"varint,25,opt,name=secret_changes,json=secretChanges,proto3" json:"secret_changes,omitempty"` // in answers: the sender also accepts nodes that do not know the new secret
 	Offers        *TreeState `protobuf:"bytes,26,opt,name=offers,proto3" json:"offers,omitempty"`                                     // of a sender without a tree: the state that it offers
-	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has; older releases ignore it
-	// The sender's clocks, in nanoseconds since 1970: see peer/internal/clock. Older releases send neither.
+	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has
+	// The sender's clocks, in nanoseconds since 1970: see peer/internal/clock.
 	Clock         int64     `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"`      // that of its machine
 	Time          int64     `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`        // the time of its cluster; 0 if it knows none yet
-	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"` // of an operator, for the receiver; older releases ignore it
-	Clients       bool      `protobuf:"varint,50,opt,name=clients,proto3" json:"clients,omitempty"`  // this connection requests the load of the receiver's clients: see peer/load.go. Older releases close it
+	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"` // of an operator, for the receiver
+	Clients       bool      `protobuf:"varint,50,opt,name=clients,proto3" json:"clients,omitempty"`  // this connection requests the load of the receiver's clients: see peer/load.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,13 +279,6 @@ func (x *Hello) GetTree() string {
 	return ""
 }
 
-func (x *Hello) GetHas() *TreeState {
-	if x != nil {
-		return x.Has
-	}
-	return nil
-}
-
 func (x *Hello) GetProofs() [][]byte {
 	if x != nil {
 		return x.Proofs
@@ -447,7 +440,7 @@ type Base struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // the id in the tree
 	Rev           int64                  `protobuf:"varint,2,opt,name=rev,proto3" json:"rev,omitempty"`
-	Earliest      int64                  `protobuf:"varint,3,opt,name=earliest,proto3" json:"earliest,omitempty"` // the tree can go back as far, if a recovery has dropped rev; 0: it cannot, as in older releases
+	Earliest      int64                  `protobuf:"varint,3,opt,name=earliest,proto3" json:"earliest,omitempty"` // the tree can go back as far, if a recovery has dropped rev; 0: it cannot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -512,9 +505,9 @@ type Offer struct {
 	State         *TreeState             `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                                   // the state that the sender offers; of a sender with a tree: the state of that tree
 	Time          int64                  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`                                    // the time of the latest revision of that state, in nanoseconds since 1970; 0 if unknown
 	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"`         // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
-	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                                   // the addresses of the nodes that the sender knows; older releases send none
+	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                                   // the addresses of the nodes that the sender knows
 	SupersededBy  []byte                 `protobuf:"bytes,8,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"` // the line of a cluster that has superseded one of the sender's, as in TreeState
-	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // the sender knows Decision.supersede and Decision.overrule
+	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // always true: the commands of release 1.10.0 need it for Decision.supersede and overrule
 	AwaitsData    bool                   `protobuf:"varint,10,opt,name=awaits_data,json=awaitsData,proto3" json:"awaits_data,omitempty"`     // no empty cluster may be founded with the sender
 	RaiseAbove    int64                  `protobuf:"varint,11,opt,name=raise_above,json=raiseAbove,proto3" json:"raise_above,omitempty"`     // the sender's cluster has yet to pass this revision, by Decision.raise; 0: none
 	TreesDiffer   bool                   `protobuf:"varint,12,opt,name=trees_differ,json=treesDiffer,proto3" json:"trees_differ,omitempty"`  // the sender knows of running nodes in its cluster whose trees differ
@@ -643,10 +636,10 @@ type TreeState struct {
 	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	First         int64                  `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Rev           int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"`
-	Sets          []string               `protobuf:"bytes,5,rep,name=sets,proto3" json:"sets,omitempty"`                       // the ids of a set's journals, separated by spaces
-	Fast          bool                   `protobuf:"varint,6,opt,name=fast,proto3" json:"fast,omitempty"`                      // older releases do not send it
-	Saved         []int64                `protobuf:"varint,7,rep,packed,name=saved,proto3" json:"saved,omitempty"`             // of each journal in any of the sets, in the order of their ids; 0: unknown
-	MayLack       bool                   `protobuf:"varint,8,opt,name=may_lack,json=mayLack,proto3" json:"may_lack,omitempty"` // older releases do not send it, nor the following fields
+	Sets          []string               `protobuf:"bytes,5,rep,name=sets,proto3" json:"sets,omitempty"` // the ids of a set's journals, separated by spaces
+	Fast          bool                   `protobuf:"varint,6,opt,name=fast,proto3" json:"fast,omitempty"`
+	Saved         []int64                `protobuf:"varint,7,rep,packed,name=saved,proto3" json:"saved,omitempty"` // of each journal in any of the sets, in the order of their ids; 0: unknown
+	MayLack       bool                   `protobuf:"varint,8,opt,name=may_lack,json=mayLack,proto3" json:"may_lack,omitempty"`
 	Durable       int64                  `protobuf:"varint,9,opt,name=durable,proto3" json:"durable,omitempty"`
 	Line          []byte                 `protobuf:"bytes,10,opt,name=line,proto3" json:"line,omitempty"` // as in /ctl/recovery/line
 	Digest        string                 `protobuf:"bytes,11,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -900,9 +893,9 @@ type Frame struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Msgs    []*Msg                 `protobuf:"bytes,1,rep,name=msgs,proto3" json:"msgs,omitempty"`
 	Saved   int64                  `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`     // the journal next to the sender has the tree on disk up to this revision; 0: no news
-	Awaits  bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"`   // clients of the sender wait for such news, so the receiver sends its own at once; from version 8 on
+	Awaits  bool                   `protobuf:"varint,3,opt,name=awaits,proto3" json:"awaits,omitempty"`   // clients of the sender wait for such news, so the receiver sends its own at once
 	Clients int64                  `protobuf:"varint,4,opt,name=clients,proto3" json:"clients,omitempty"` // the number of the sender's clients, plus 1; 0: no news
-	// Nodes compare their clocks, if their hellos have one.
+	// Nodes compare their clocks.
 	Asks          int64 `protobuf:"varint,12,opt,name=asks,proto3" json:"asks,omitempty"`       // the sender asks for the receiver's clocks; the value is its own monotonic time
 	Answers       int64 `protobuf:"varint,13,opt,name=answers,proto3" json:"answers,omitempty"` // the value of asks to which the next two fields are the answer
 	Clock         int64 `protobuf:"varint,14,opt,name=clock,proto3" json:"clock,omitempty"`     // as in Hello
@@ -998,8 +991,8 @@ func (x *Frame) GetTime() int64 {
 }
 
 // SnapshotChunk is one frame of a snapshot. The first one has applied, rev and
-// configs, the following ones have files, and the last one has done set. From version 4
-// on, chunks with learned come in between and after the last one, until the receiver
+// configs, the following ones have files, and the last one has done set. Chunks
+// with learned come in between and after the last one, until the receiver
 // closes the connection.
 type SnapshotChunk struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1009,8 +1002,7 @@ type SnapshotChunk struct {
 	Rev     int64                  `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"` // the highest applied seqn that has a mutation
 	Done    bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"`
 	Learned *Learned               `protobuf:"bytes,6,opt,name=learned,proto3" json:"learned,omitempty"`
-	Begins  int64                  `protobuf:"varint,7,opt,name=begins,proto3" json:"begins,omitempty"` // in the first chunk, from version 5 on: the lowest revision that the members can choose; 0 if they have chosen one
-	Shared  *Shared                `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"`  // older releases send it, and only in answers to Hello.has
+	Begins  int64                  `protobuf:"varint,7,opt,name=begins,proto3" json:"begins,omitempty"` // in the first chunk: the lowest revision that the members can choose; 0 if they have chosen one
 	// In answers to Hello.base.
 	Missed        *Missed   `protobuf:"bytes,9,opt,name=missed,proto3" json:"missed,omitempty"`                      // in the first chunk: the others have the changes since the base, and then the files of sessions
 	WhyWhole      string    `protobuf:"bytes,10,opt,name=why_whole,json=whyWhole,proto3" json:"why_whole,omitempty"` // in the first chunk: why the others have all files
@@ -1100,13 +1092,6 @@ func (x *SnapshotChunk) GetBegins() int64 {
 	return 0
 }
 
-func (x *SnapshotChunk) GetShared() *Shared {
-	if x != nil {
-		return x.Shared
-	}
-	return nil
-}
-
 func (x *SnapshotChunk) GetMissed() *Missed {
 	if x != nil {
 		return x.Missed
@@ -1142,59 +1127,6 @@ func (x *SnapshotChunk) GetOutcomes() []byte {
 	return nil
 }
 
-// Shared says that the chunks have only the files below /ctl. This release neither asks for that nor sends it.
-type Shared struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Files         int64                  `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
-	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Shared) Reset() {
-	*x = Shared{}
-	mi := &file_doozer_peer_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Shared) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Shared) ProtoMessage() {}
-
-func (x *Shared) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Shared.ProtoReflect.Descriptor instead.
-func (*Shared) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *Shared) GetFiles() int64 {
-	if x != nil {
-		return x.Files
-	}
-	return 0
-}
-
-func (x *Shared) GetBytes() int64 {
-	if x != nil {
-		return x.Bytes
-	}
-	return 0
-}
-
 // Missed says that a snapshot has the changes since the receiver's base.
 type Missed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1205,7 +1137,7 @@ type Missed struct {
 
 func (x *Missed) Reset() {
 	*x = Missed{}
-	mi := &file_doozer_peer_proto_msgTypes[9]
+	mi := &file_doozer_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1149,7 @@ func (x *Missed) String() string {
 func (*Missed) ProtoMessage() {}
 
 func (x *Missed) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[9]
+	mi := &file_doozer_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1162,7 @@ func (x *Missed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missed.ProtoReflect.Descriptor instead.
 func (*Missed) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{9}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Missed) GetGaps() []*Gap {
@@ -1252,7 +1184,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_doozer_peer_proto_msgTypes[10]
+	mi := &file_doozer_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1264,7 +1196,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[10]
+	mi := &file_doozer_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1277,7 +1209,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{10}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Gap) GetAfter() int64 {
@@ -1318,7 +1250,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_doozer_peer_proto_msgTypes[11]
+	mi := &file_doozer_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1262,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[11]
+	mi := &file_doozer_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1275,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{11}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Change) GetPath() string {
@@ -1409,14 +1341,14 @@ type Learned struct {
 	Configs       []*Membership          `protobuf:"bytes,2,rep,name=configs,proto3" json:"configs,omitempty"`     // as in the snapshot; empty if more follows immediately
 	Seqns         []int64                `protobuf:"varint,3,rep,packed,name=seqns,proto3" json:"seqns,omitempty"` // of the mutations; the others are nops
 	Mutations     [][]byte               `protobuf:"bytes,4,rep,name=mutations,proto3" json:"mutations,omitempty"`
-	Sent          int64                  `protobuf:"varint,5,opt,name=sent,proto3" json:"sent,omitempty"` // ms since the sender began with the snapshot; 0: not told
+	Sent          int64                  `protobuf:"varint,5,opt,name=sent,proto3" json:"sent,omitempty"` // ms since the sender began with the snapshot, and at least 1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Learned) Reset() {
 	*x = Learned{}
-	mi := &file_doozer_peer_proto_msgTypes[12]
+	mi := &file_doozer_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1360,7 @@ func (x *Learned) String() string {
 func (*Learned) ProtoMessage() {}
 
 func (x *Learned) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[12]
+	mi := &file_doozer_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1373,7 @@ func (x *Learned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Learned.ProtoReflect.Descriptor instead.
 func (*Learned) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{12}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Learned) GetApplied() int64 {
@@ -1490,7 +1422,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_doozer_peer_proto_msgTypes[13]
+	mi := &file_doozer_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1434,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[13]
+	mi := &file_doozer_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1447,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{13}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Membership) GetFrom() int64 {
@@ -1547,7 +1479,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_doozer_peer_proto_msgTypes[14]
+	mi := &file_doozer_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1491,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_peer_proto_msgTypes[14]
+	mi := &file_doozer_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1504,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_doozer_peer_proto_rawDescGZIP(), []int{14}
+	return file_doozer_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *File) GetPath() string {
@@ -1621,7 +1553,7 @@ var File_doozer_peer_proto protoreflect.FileDescriptor
 
 const file_doozer_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11doozer/peer.proto\x12\x06doozer\"\xb1\x06\n" +
+	"\x11doozer/peer.proto\x12\x06doozer\"\x92\x06\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1642,8 +1574,7 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\ajournal\x18\x12 \x01(\tR\ajournal\x12#\n" +
 	"\x05offer\x18\x13 \x01(\v2\r.doozer.OfferR\x05offer\x12\x18\n" +
 	"\aoffered\x18\x14 \x01(\bR\aoffered\x12\x12\n" +
-	"\x04tree\x18\x15 \x01(\tR\x04tree\x12#\n" +
-	"\x03has\x18\x16 \x01(\v2\x11.doozer.TreeStateR\x03has\x12\x16\n" +
+	"\x04tree\x18\x15 \x01(\tR\x04tree\x12\x16\n" +
 	"\x06proofs\x18\x17 \x03(\fR\x06proofs\x12#\n" +
 	"\roffered_nonce\x18\x18 \x01(\fR\fofferedNonce\x12%\n" +
 	"\x0esecret_changes\x18\x19 \x01(\bR\rsecretChanges\x12)\n" +
@@ -1652,7 +1583,7 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
 	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\x12\x18\n" +
-	"\aclients\x182 \x01(\bR\aclients\"\xc9\x01\n" +
+	"\aclients\x182 \x01(\bR\aclientsJ\x04\b\x16\x10\x17\"\xc9\x01\n" +
 	"\bDecision\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +
@@ -1716,7 +1647,7 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\x04asks\x18\f \x01(\x03R\x04asks\x12\x18\n" +
 	"\aanswers\x18\r \x01(\x03R\aanswers\x12\x14\n" +
 	"\x05clock\x18\x0e \x01(\x03R\x05clock\x12\x12\n" +
-	"\x04time\x18\x0f \x01(\x03R\x04time\"\xaf\x03\n" +
+	"\x04time\x18\x0f \x01(\x03R\x04time\"\x8d\x03\n" +
 	"\rSnapshotChunk\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12,\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x12.doozer.MembershipR\aconfigs\x12\"\n" +
@@ -1725,16 +1656,12 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\x04done\x18\x05 \x01(\bR\x04done\x12)\n" +
 	"\alearned\x18\x06 \x01(\v2\x0f.doozer.LearnedR\alearned\x12\x16\n" +
 	"\x06begins\x18\a \x01(\x03R\x06begins\x12&\n" +
-	"\x06shared\x18\b \x01(\v2\x0e.doozer.SharedR\x06shared\x12&\n" +
 	"\x06missed\x18\t \x01(\v2\x0e.doozer.MissedR\x06missed\x12\x1b\n" +
 	"\twhy_whole\x18\n" +
 	" \x01(\tR\bwhyWhole\x12(\n" +
 	"\achanges\x18\v \x03(\v2\x0e.doozer.ChangeR\achanges\x12\x16\n" +
 	"\x06digest\x18\f \x01(\rR\x06digest\x12\x1a\n" +
-	"\boutcomes\x18\r \x01(\fR\boutcomes\"4\n" +
-	"\x06Shared\x12\x14\n" +
-	"\x05files\x18\x01 \x01(\x03R\x05files\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\")\n" +
+	"\boutcomes\x18\r \x01(\fR\boutcomesJ\x04\b\b\x10\t\")\n" +
 	"\x06Missed\x12\x1f\n" +
 	"\x04gaps\x18\x01 \x03(\v2\v.doozer.GapR\x04gaps\"M\n" +
 	"\x03Gap\x12\x14\n" +
@@ -1786,7 +1713,7 @@ func file_doozer_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_doozer_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_doozer_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_doozer_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_doozer_peer_proto_goTypes = []any{
 	(Stage)(0),            // 0: doozer.Stage
 	(*Hello)(nil),         // 1: doozer.Hello
@@ -1797,37 +1724,34 @@ var file_doozer_peer_proto_goTypes = []any{
 	(*Msg)(nil),           // 6: doozer.Msg
 	(*Frame)(nil),         // 7: doozer.Frame
 	(*SnapshotChunk)(nil), // 8: doozer.SnapshotChunk
-	(*Shared)(nil),        // 9: doozer.Shared
-	(*Missed)(nil),        // 10: doozer.Missed
-	(*Gap)(nil),           // 11: doozer.Gap
-	(*Change)(nil),        // 12: doozer.Change
-	(*Learned)(nil),       // 13: doozer.Learned
-	(*Membership)(nil),    // 14: doozer.Membership
-	(*File)(nil),          // 15: doozer.File
+	(*Missed)(nil),        // 9: doozer.Missed
+	(*Gap)(nil),           // 10: doozer.Gap
+	(*Change)(nil),        // 11: doozer.Change
+	(*Learned)(nil),       // 12: doozer.Learned
+	(*Membership)(nil),    // 13: doozer.Membership
+	(*File)(nil),          // 14: doozer.File
 }
 var file_doozer_peer_proto_depIdxs = []int32{
 	0,  // 0: doozer.Hello.stage:type_name -> doozer.Stage
 	4,  // 1: doozer.Hello.offer:type_name -> doozer.Offer
-	5,  // 2: doozer.Hello.has:type_name -> doozer.TreeState
-	5,  // 3: doozer.Hello.offers:type_name -> doozer.TreeState
-	3,  // 4: doozer.Hello.base:type_name -> doozer.Base
-	2,  // 5: doozer.Hello.decision:type_name -> doozer.Decision
-	5,  // 6: doozer.Decision.force:type_name -> doozer.TreeState
-	5,  // 7: doozer.Offer.state:type_name -> doozer.TreeState
-	6,  // 8: doozer.Frame.msgs:type_name -> doozer.Msg
-	14, // 9: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
-	15, // 10: doozer.SnapshotChunk.files:type_name -> doozer.File
-	13, // 11: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
-	9,  // 12: doozer.SnapshotChunk.shared:type_name -> doozer.Shared
-	10, // 13: doozer.SnapshotChunk.missed:type_name -> doozer.Missed
-	12, // 14: doozer.SnapshotChunk.changes:type_name -> doozer.Change
-	11, // 15: doozer.Missed.gaps:type_name -> doozer.Gap
-	14, // 16: doozer.Learned.configs:type_name -> doozer.Membership
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	5,  // 2: doozer.Hello.offers:type_name -> doozer.TreeState
+	3,  // 3: doozer.Hello.base:type_name -> doozer.Base
+	2,  // 4: doozer.Hello.decision:type_name -> doozer.Decision
+	5,  // 5: doozer.Decision.force:type_name -> doozer.TreeState
+	5,  // 6: doozer.Offer.state:type_name -> doozer.TreeState
+	6,  // 7: doozer.Frame.msgs:type_name -> doozer.Msg
+	13, // 8: doozer.SnapshotChunk.configs:type_name -> doozer.Membership
+	14, // 9: doozer.SnapshotChunk.files:type_name -> doozer.File
+	12, // 10: doozer.SnapshotChunk.learned:type_name -> doozer.Learned
+	9,  // 11: doozer.SnapshotChunk.missed:type_name -> doozer.Missed
+	11, // 12: doozer.SnapshotChunk.changes:type_name -> doozer.Change
+	10, // 13: doozer.Missed.gaps:type_name -> doozer.Gap
+	13, // 14: doozer.Learned.configs:type_name -> doozer.Membership
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_doozer_peer_proto_init() }
@@ -1841,7 +1765,7 @@ func file_doozer_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doozer_peer_proto_rawDesc), len(file_doozer_peer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -140,18 +140,6 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 			dAtA[i] = 0xba
 		}
 	}
-	if m.Has != nil {
-		size, err := m.Has.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x1
-		i--
-		dAtA[i] = 0xb2
-	}
 	if len(m.Tree) > 0 {
 		i -= len(m.Tree)
 		copy(dAtA[i:], m.Tree)
@@ -968,16 +956,6 @@ func (m *SnapshotChunk) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x4a
 	}
-	if m.Shared != nil {
-		size, err := m.Shared.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x42
-	}
 	if m.Begins != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Begins))
 		i--
@@ -1034,49 +1012,6 @@ func (m *SnapshotChunk) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	if m.Applied != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Applied))
-		i--
-		dAtA[i] = 0x8
-	}
-	return len(dAtA) - i, nil
-}
-
-func (m *Shared) MarshalVT() (dAtA []byte, err error) {
-	if m == nil {
-		return nil, nil
-	}
-	size := m.SizeVT()
-	dAtA = make([]byte, size)
-	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
-	if err != nil {
-		return nil, err
-	}
-	return dAtA[:n], nil
-}
-
-func (m *Shared) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Shared) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	if m == nil {
-		return 0, nil
-	}
-	i := len(dAtA)
-	_ = i
-	var l int
-	_ = l
-	if m.unknownFields != nil {
-		i -= len(m.unknownFields)
-		copy(dAtA[i:], m.unknownFields)
-	}
-	if m.Bytes != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Bytes))
-		i--
-		dAtA[i] = 0x10
-	}
-	if m.Files != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Files))
 		i--
 		dAtA[i] = 0x8
 	}
@@ -1547,10 +1482,6 @@ func (m *Hello) SizeVT() (n int) {
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
-	if m.Has != nil {
-		l = m.Has.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
 	if len(m.Proofs) > 0 {
 		for _, b := range m.Proofs {
 			l = len(b)
@@ -1870,10 +1801,6 @@ func (m *SnapshotChunk) SizeVT() (n int) {
 	if m.Begins != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Begins))
 	}
-	if m.Shared != nil {
-		l = m.Shared.SizeVT()
-		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
 	if m.Missed != nil {
 		l = m.Missed.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
@@ -1894,22 +1821,6 @@ func (m *SnapshotChunk) SizeVT() (n int) {
 	l = len(m.Outcomes)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	n += len(m.unknownFields)
-	return n
-}
-
-func (m *Shared) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.Files != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Files))
-	}
-	if m.Bytes != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.Bytes))
 	}
 	n += len(m.unknownFields)
 	return n

@@ -42,7 +42,7 @@ type RecoveryStatus struct {
 	Groups [][]string `json:"groups,omitempty"`
 
 	// The addresses of the members that have returned with another journal, by the id of that
-	// journal, until an operator confirms it. Releases up to 1.4.0 send none.
+	// journal, until an operator confirms it.
 	NewJournals map[string]string `json:"new_journals,omitempty"`
 }
 
@@ -102,10 +102,10 @@ type OwnJournal struct {
 	Rev      int64  `json:"rev"`               // the journal has everything up to this revision on disk
 	BehindMS int64  `json:"behind_ms"`         // how long the journal has been behind the cluster
 	Free     int64  `json:"free_bytes"`        // free space on the journal's disk
-	Version  string `json:"version,omitempty"` // the writer's version; "" for earlier releases
+	Version  string `json:"version,omitempty"` // the writer's version
 	Problem  string `json:"problem,omitempty"` // why the journal is not being written
 
-	Syncs SyncTimes `json:"syncs,omitzero"` // durations of disk syncs; zero up to release 1.3.0
+	Syncs SyncTimes `json:"syncs,omitzero"` // durations of disk syncs
 
 	// DroppedLogLines counts the lines that the writer could not log since its start.
 	DroppedLogLines int64 `json:"dropped_log_lines,omitempty"`
@@ -113,8 +113,7 @@ type OwnJournal struct {
 	Verification
 }
 
-// Verification is what a journal or a backup has found by reading its own files again. Earlier
-// releases leave it zero.
+// Verification is what a journal or a backup has found by reading its own files again.
 type Verification struct {
 	Verified   time.Time `json:"verified,omitzero"`    // when the running writer last finished a verification
 	Oldest     int64     `json:"oldest_rev,omitempty"` // every revision from this one on can be restored

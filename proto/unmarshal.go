@@ -45,9 +45,6 @@ func (m *Msg) UnmarshalVT(b []byte) error { return merge(m, b) }
 func (m *Offer) UnmarshalVT(b []byte) error { return merge(m, b) }
 
 // UnmarshalVT adds the fields in b to m.
-func (m *Shared) UnmarshalVT(b []byte) error { return merge(m, b) }
-
-// UnmarshalVT adds the fields in b to m.
 func (m *SnapshotChunk) UnmarshalVT(b []byte) error { return merge(m, b) }
 
 // UnmarshalVT adds the fields in b to m.

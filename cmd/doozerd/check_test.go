@@ -28,7 +28,7 @@ func TestCheckWriter(t *testing.T) {
 	missing := filepath.Join(dir, "a", "b")
 	assertRefused(dir, "-data-dir needs the program doozer-backup")
 	assertRefused(missing, "-data-dir needs the program doozer-backup")
-	release, err := journal.Reserve(t.Context(), dir)
+	release, err := new(journal.Disk).Reserve(t.Context(), dir)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, checkWriter(dir, "")) // a tool that runs by itself writes it
 	assert.Equal(t, nil, release())

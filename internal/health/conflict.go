@@ -61,7 +61,7 @@ func howToChoose(c proto.Conflict, split []proto.Conflict) string {
 		". To keep that of " + c.Cluster + ", run " + force + " on the machine of " + c.Addr +
 		", and then doozer status again. Both need the node's settings. A node saves the data that it gives up as a snapshot"
 	if c.Superseded && c.Serves {
-		return "If " + c.Addr + " keeps serving, it is of release 1.2.0 or older, or cannot dial this cluster: " +
+		return "If " + c.Addr + " keeps serving, it cannot dial this cluster: " +
 			"stop it, and start it when that is fixed. " + cure
 	}
 	return cure

@@ -80,8 +80,6 @@ var situations = []struct {
 		"at risk silent: B is unreachable, but the cluster still has quorum, and can lose 1 more member"},
 	{15, func(f *Facts) { silenceMembers(f, 1, 2, 3, 4, 5, 6, 7) }, "at risk silent: b:1 (B), c:1 (C), d:1 (D), " +
 		"e:1 (E), f:1 (F), and 2 more are unreachable, but the cluster still has quorum; one more failure would stop writes"},
-	{3, func(f *Facts) { f.Status.Members[1].Links, f.Status.Members[2].Links = 2, 2 },
-		"at risk cut: b:1 (B), c:1 (C) are cut off from other members"},
 	{3, func(f *Facts) { f.Status.Hears = hearing{"A": {"B", "C"}, "B": {"A"}, "C": {"A", "B"}} },
 		"at risk cut: b:1 (B) and c:1 (C) are cut off from each other"},
 	{3, func(f *Facts) { // a follower
@@ -319,20 +317,6 @@ func TestSpeedIsJudgedByMostMembers(t *testing.T) {
 	f.Others[0].SlowNetwork, f.Others[0].Members[2].Slow = true, true
 	v := Assess(f)
 	assert.Equal(t, []Cause{causeNetwork, causeSlow}, []Cause{v[0].Cause, v[1].Cause})
-}
-
-// During an upgrade, the first node to answer can be of a release that knows neither finding.
-func TestFindingsOfOnlyOneNode(t *testing.T) {
-	f, upgraded := healthy(3), healthy(3).Status
-	upgraded.ID, upgraded.Addr = "B", "b:1"
-	upgraded.Recovery.NewJournals = map[string]string{"K": "b:1"}
-	upgraded.Timing = map[string]string{"b:1": "-fill 2s", "c:1": "-fill 1s"}
-	f.Others = []*proto.Status{upgraded}
-	var causes []Cause
-	for _, finding := range Assess(f) {
-		causes = append(causes, finding.Cause)
-	}
-	assert.Equal(t, []Cause{causeNewJournal, causeTiming}, causes)
 }
 
 func TestDeniedJournalNeedsNoSpace(t *testing.T) {

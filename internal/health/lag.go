@@ -12,8 +12,7 @@ import (
 const maxLagTime = 5 * time.Second
 
 // MaxLag is how many revisions a healthy node may be behind another node. This limit covers nodes that
-// do not report their lag as a time: releases up to 1.4.0, and nodes that have just learned of their
-// lag.
+// have just learned of their lag, and so cannot report it as a time yet.
 const MaxLag = 100_000
 
 // describeLag says how far a node is behind, or returns "" if it keeps up.

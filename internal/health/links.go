@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -50,8 +49,7 @@ func (f Facts) mergeHearing() hearing {
 	return h
 }
 
-// inferHeard returns the members that a node hears, if it does not list them: it is a follower, or
-// of a release up to 1.2.0.
+// inferHeard returns the members that a node hears, if it does not list them, as a follower does not.
 func inferHeard(st *proto.Status) (ids []string) {
 	for _, m := range st.Members {
 		if IsHeard(m) && (!m.Suspect || m.Links >= len(st.Members)) {
@@ -110,9 +108,6 @@ func (f Facts) cutMembers() Finding {
 	st, h := f.Status, f.mergeHearing()
 	running := slices.DeleteFunc(slices.Clone(st.Members), func(m proto.MemberStatus) bool { return !h.runs(m) })
 	cutOff, links := h.blame(running, st.Quorum, Speeds(f.nodes()...))
-	if cutOff == nil && links == nil && st.Hears == nil {
-		cutOff = withFewestLinks(running)
-	}
 
 	var clauses []string
 	if cutOff != nil {
@@ -130,21 +125,6 @@ func (f Facts) cutMembers() Finding {
 	}
 	return Finding{AtRisk, causeCut, list(clauses, "; "),
 		"Keep the nodes running. Check the named machines for pauses and CPU load, and their network in both directions"}
-}
-
-// withFewestLinks returns the members with the fewest links, if they lack any. Releases up to 1.2.0
-// report only that number, or 0.
-func withFewestLinks(running []proto.MemberStatus) (ids []string) {
-	fewest := len(running)
-	for _, m := range running {
-		fewest = min(fewest, cmp.Or(m.Links, fewest))
-	}
-	for _, m := range running {
-		if m.Links == fewest && fewest < len(running) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
 }
 
 // uncallableMembers finds the members that work only through links which are open already, or which

@@ -19,8 +19,8 @@ func (f Facts) memoryShortages() (found []Obstacle) {
 			if m.Lowered {
 				has = "now has"
 			}
-			why := fmt.Sprintf("%s%sit needs %d MiB, and %s %d MiB (%s)",
-				n.Addr, lacksMemory, m.Needed>>20, has, m.Bytes>>20, m.Source)
+			why := fmt.Sprintf("%s has too little memory for the tree: it needs %d MiB, and %s %d MiB (%s)",
+				n.Addr, m.Needed>>20, has, m.Bytes>>20, m.Source)
 			found = append(found, Obstacle{Cause: causeMemory.Name, Why: why, Node: n.Addr})
 		}
 	}

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"encoding/json"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -24,21 +23,6 @@ func TestEachNodeWithoutMemoryIsAFault(t *testing.T) {
 	assert.T(t, before[0] != after[0] && before[0].IsSameFault(after[0]), before, after)
 	assert.T(t, !before[0].IsSameFault(before[1]), before)
 	assert.T(t, !Obstacle{Cause: "slow"}.IsSameFault(Obstacle{Cause: "silent"}))
-}
-
-// During an upgrade, "doozerd roll" compares the obstacles that two releases have printed.
-func TestObstacleOfEachReleaseNamesTheNode(t *testing.T) {
-	want := shortagesOf(2 << 20)[0]
-	present, err := json.Marshal(want)
-	assert.Equal(t, nil, err)
-	const released = `{"cause":"memory","why":"b:1 has too little memory for the tree: ` +
-		`it needs 2 MiB, and started with 1 MiB (memory.max)"}`
-
-	for _, text := range []string{string(present), released} {
-		var got Obstacle
-		assert.Equal(t, nil, json.Unmarshal([]byte(text), &got))
-		assert.Equal(t, want, got)
-	}
 }
 
 func TestStartingNodeNeedsAsMuchMemoryAsTheOthers(t *testing.T) {

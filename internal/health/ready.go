@@ -29,7 +29,7 @@ func (c Check) fails() bool { return c.Why != "" && !c.Warning }
 // work, and a checker that verifies certificates takes the node out by itself. The kubelet verifies
 // none, and a cluster's certificates usually expire together. It would then mark all pods unready:
 // clients would get "connection refused" from the Service instead of an error that names the
-// certificate, and a rolling update with the new one would stall. Released nodes stay ready, too.
+// certificate, and a rolling update with the new one would stall.
 func Readiness(st *proto.Status) []Check {
 	quorum, lag := "", describeLag(st, NewestRev(st))
 	if n := Responsive(st); n < st.Quorum {

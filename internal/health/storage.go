@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -89,12 +88,8 @@ func (f Facts) missingJournals() Finding {
 }
 
 func (f Facts) newJournals() Finding {
-	reported := make(map[string]string)
-	for _, n := range f.nodes() { // releases up to 1.4.0 report none
-		maps.Copy(reported, recoveryOf(n).NewJournals)
-	}
 	var addrs, commands []string
-	for journal, addr := range reported {
+	for journal, addr := range recoveryOf(f.Status).NewJournals {
 		addrs = append(addrs, addr)
 		commands = append(commands, "for "+addr+", doozer rm "+ctl.NewJournalFile(journal))
 	}

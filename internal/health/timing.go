@@ -2,14 +2,8 @@ package health
 
 // differingTiming names the members' settings if their read leases have different lengths.
 func (f Facts) differingTiming() Finding {
-	var reported map[string]string
-	for _, n := range f.nodes() { // releases up to 1.4.0 report none
-		if len(reported) == 0 {
-			reported = n.Timing
-		}
-	}
 	addrs := make(map[string][]string)
-	for addr, timing := range reported {
+	for addr, timing := range f.Status.Timing {
 		addrs[timing] = append(addrs[timing], addr)
 	}
 	var clauses []string

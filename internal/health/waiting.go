@@ -2,8 +2,15 @@ package health
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/proto"
+)
+
+// The prefixes of what a node waits for.
+const (
+	ForMoment   = "a moment: "   // with proto.ReasonStarting
+	ForDecision = "a decision: " // with proto.ReasonNeedsDecision and proto.ReasonConflict
 )
 
 // Wait is a node that serves no clients yet.
@@ -13,7 +20,7 @@ type Wait struct {
 }
 
 // NewWait returns the Wait of the node at addr.
-func NewWait(addr string, w proto.Wait) Wait { return Wait{w.Cause, addr + waitsFor + w.For} }
+func NewWait(addr string, w proto.Wait) Wait { return Wait{w.Cause, addr + " waits for " + w.For} }
 
 // ForOthers returns the state of a node that waits for other nodes or a journal. The text whom says for
 // which.
@@ -36,9 +43,7 @@ func NeedsOperator(cause proto.Reason) bool {
 // WaitOfRefusal returns the Wait of the node at addr, which has refused a client with READONLY.
 func WaitOfRefusal(addr string, reason proto.Reason, detail string) Wait {
 	switch reason {
-	case "":
-		return parseOldRefusal(addr, detail)
-	case proto.ReasonNoTree:
+	case "", proto.ReasonNoTree:
 		return NewWait(addr, ForOthers(ForCluster+": see its log"))
 	case proto.ReasonRecovering:
 		return NewWait(addr, ForJournals(detail))
@@ -68,4 +73,15 @@ func waiting(nodes []Wait) Finding {
 		cure = "Look again in a few seconds, and restart no node that runs"
 	}
 	return Finding{Down, causeWaits, "no clients are served yet: " + list(clauses, "; "), cure}
+}
+
+// WaitInWords derives a proto.Wait from the text that says what a node waits for.
+func WaitInWords(whom string) proto.Wait {
+	switch {
+	case strings.HasPrefix(whom, ForMoment):
+		return proto.Wait{Cause: proto.ReasonStarting, For: whom}
+	case strings.HasPrefix(whom, ForDecision):
+		return proto.Wait{Cause: proto.ReasonNeedsDecision, For: whom}
+	}
+	return ForOthers(whom)
 }

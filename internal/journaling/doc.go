@@ -19,7 +19,7 @@
 //
 // Before the first write, doozerd -data-dir has started the writer (child/supervisor.go: Start). The
 // writer has connected through a private socket (child/link.go: Dial), and watches all files after the
-// last revision of its journal (writer/follower.go: followStretch). A writer can also run as a service
+// last revision of its journal (writer/tailer.go: followStretch). A writer can also run as a service
 // of its own. The path of a write is the same then.
 //
 //  1. The members agree on the write, and each node applies it to its store.
@@ -58,7 +58,7 @@
 //
 // In the writer, changes wait while a commit runs, and the next batch is larger. The queue takes about
 // 64 MiB (writer/change_queue.go: put). Further changes wait in the node's history. If the history drops
-// them first, the journal gets a gap, and continues with a new snapshot (writer/follower.go:
+// them first, the journal gets a gap, and continues with a new snapshot (writer/tailer.go:
 // followStretches). A commit has no time limit.
 //
 // If no majority keeps up, the writes that wait for the disks fail after 10 s, in Go with ErrNotDurable
@@ -107,7 +107,7 @@
 //  3. It waits for a second, and tries again.
 //
 // If a snapshot of the node does not fit, as after a start, the writer removes the history before it
-// tries again (writer/follower.go: baseFailed).
+// tries again (writer/tailer.go: baseFailed).
 //
 // Meanwhile the cluster sees a slow disk. The error is in status.json, which needs no new space
 // (status/journal.go: Save). A child also sends it to its node (writer/parent.go: tellDisk).
@@ -120,7 +120,7 @@
 //     writer tries the batch again each second, in a new one (writer/committer.go: commitRetrying).
 //   - Files of the journal are removed. The writer checks for that before it reports a batch
 //     (writer/committer.go: checkFiles), and begins again with a snapshot. The journal keeps its id
-//     (writer/follower.go: baseSaved).
+//     (writer/tailer.go: baseSaved).
 //   - Files are damaged. The writer reads them again in the background, and takes a new snapshot of the
 //     node (writer/scrubber.go: scrubAll, requestRepair). It also writes a lost id again
 //     (writer/committer.go: keepID).

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -148,12 +148,12 @@ func (r *reading) read() (t *journal.Tree, err error) {
 // selectFiles returns the files that the node has asked for. If they are only a part, it sets r.last to
 // the path at which that part ends.
 func (r *reading) selectFiles() (*journal.Tree, error) {
+	if !r.Parts {
+		return nil, &past.JournalError{Why: (&supported.TooOldError{Addr: "the node"}).Error()}
+	}
 	s, last, err := past.Wanted{Area: past.AreaOf(r.Area), After: r.AfterPath, Most: r.Most}.Selection()
 	if err != nil {
 		return nil, err
-	}
-	if matches := s.Match; !r.Parts {
-		s.Match, s.Narrow = func(path string) bool { return matches(path) || ctl.Contains(path) }, nil
 	}
 	t, err := r.archive.SelectAt(r.Rev, s, r.progress)
 	r.last = *last

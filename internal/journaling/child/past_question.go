@@ -22,9 +22,8 @@ type question struct {
 	Area string `json:"area,omitempty"` // the files in question, as the text of a past.Area
 	Most int64  `json:"most,omitempty"` // the size limit for the returned files, in bytes
 
-	// Parts says that the node accepts the files in parts. The wanted part begins after AfterPath. An
-	// older node, which can still run after a new package was installed, needs all files at once,
-	// together with ctl.Links.
+	// Parts says that the node accepts the files in parts. The wanted part begins after AfterPath.
+	// Without Parts the child refuses: the node is too old, and would take a part for all files.
 	Parts     bool   `json:"parts,omitempty"`
 	AfterPath string `json:"after_path,omitempty"`
 
@@ -41,8 +40,7 @@ type answer struct {
 	Last   string    `json:"last,omitempty"`  // the path at which this part of the files ends, or "" in the last part
 	Begins time.Time `json:"begins,omitzero"` // when the journal begins, if the question is about an earlier time
 	Lacks  string    `json:"lacks,omitempty"` // why the journal cannot answer, unless Begins or Large says so
-	// Large means that the files exceed the size limit, and the node or the child cannot handle them in
-	// parts.
+	// Large means that the files exceed the size limit, and cannot be sent in parts.
 	Large bool `json:"large,omitempty"`
 
 	Log *past.LogPart `json:"log,omitempty"`

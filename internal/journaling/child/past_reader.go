@@ -57,7 +57,7 @@ func (r *PastReader) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, e
 	}
 	defer a.end()
 	if a.Log == nil {
-		return nil, &past.JournalError{Why: "doozer-backup is of an older release than the node"}
+		return nil, &past.JournalError{Why: "doozer-backup has sent no changes"}
 	}
 	return a.Log, nil
 }

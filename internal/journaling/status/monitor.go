@@ -54,7 +54,7 @@ func (m *Monitor) reason() string {
 }
 
 // ErrNoSnapshot is the error of a journal that cannot save the tree with which it has to begin.
-var ErrNoSnapshot = errors.New(noSnapshotText)
+var ErrNoSnapshot = errors.New("cannot take a snapshot")
 
 // WriteFailure returns why the journal cannot be written, or "". It also returns "" if the writer only
 // waits or warns.
@@ -185,4 +185,10 @@ func readOwnJournal(fsys fsenv.FS, dir string) *reading {
 
 func joinErrors(errs map[Component]string) string {
 	return strings.Join(slices.Sorted(maps.Values(errs)), "; ")
+}
+
+// lacksSnapshot reports whether the writer fails with ErrNoSnapshot.
+func (j *Journal) lacksSnapshot() bool {
+	_, fails := j.Errors[Watch]
+	return fails && j.NoSnapshot
 }

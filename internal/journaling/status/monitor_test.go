@@ -90,9 +90,8 @@ func TestErrorsFromBeforeTheStart(t *testing.T) {
 
 func TestLacksSnapshot(t *testing.T) {
 	for j, want := range map[*Journal]bool{
-		{NoSnapshot: true, Errors: map[Component]string{Watch: "any words"}}:  true,
-		{Errors: map[Component]string{Watch: "cannot take a snapshot: full"}}: true, // release 1.1.0
-		{Errors: map[Component]string{Watch: "any words"}}:                    false,
+		{NoSnapshot: true, Errors: map[Component]string{Watch: "any words"}}: true,
+		{Errors: map[Component]string{Watch: "any words"}}:                   false,
 		{NoSnapshot: true}: false, // the error is outdated
 	} {
 		assert.Equal(t, want, j.lacksSnapshot(), j.Errors)

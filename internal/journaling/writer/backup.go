@@ -20,8 +20,8 @@ import (
 // supersedes the present one. Such a move needs a new client, because a client never returns to an
 // earlier cluster.
 type backup struct {
-	*follower // follower.c is nil between two connections.
-	cfg       *Config
+	*tailer // tailer.c is nil between two connections.
+	cfg     *Config
 }
 
 // surveyEvery is how often a backup asks all its addresses which cluster they serve, unless it refuses a
@@ -108,7 +108,7 @@ func (b *backup) followUntilOutvoted(ctx context.Context) error {
 	if warning != "" {
 		b.log.Warn(warning)
 	}
-	return b.follower.run(ctx)
+	return b.tailer.run(ctx)
 }
 
 func (b *backup) closeClient() {

@@ -215,7 +215,7 @@ func TestBackupJudgesRecoveryByFork(t *testing.T) {
 		origin, line string
 		follows      bool
 	}{
-		{"few rights, an older node", nil, "A 1001", "", true},
+		{"few rights, an origin without a line", nil, "A 1001", "", true},
 		{"two recoveries", nil, "B 3000", line(1001), true},
 		{"the first of two drops a write", nil, "B 3000", line(1000), false},
 		{"no line", nil, "B 3000", "", false},

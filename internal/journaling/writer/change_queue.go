@@ -143,7 +143,7 @@ func wakeReader(c chan struct{}) {
 
 // readWatch reads the events of a watch, and puts them into a queue as records, until the watch
 // ends.
-func (f *follower) readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
+func (f *tailer) readWatch(ctx context.Context, w *client.Watch, q *changeQueue) error {
 	var g grouper
 	filter := f.newRenewalFilter(ctx)
 	if filter != nil {

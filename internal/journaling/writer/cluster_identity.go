@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/journal"
 )
@@ -209,10 +207,6 @@ func parseAtNode[T any](read fileReader, parse func(get func(string) ([]byte, in
 			return nil, 0
 		}
 		value, rev, err := read(path)
-		top, _ := ctl.CutTop(path)
-		if (top == ctl.Recovery || top == ctl.Continues) && errors.Is(err, client.ErrPermission) {
-			return nil, 0 // nodes of earlier releases hide these files from users with rules
-		}
 		failure = err
 		return value, rev
 	})

@@ -165,7 +165,7 @@ func TestBackupReadsRootAgain(t *testing.T) {
 		}
 		return nil
 	})
-	f, err := newFollower(cfg, j)
+	f, err := newTailer(cfg, j)
 	assert.Equal(t, nil, err)
 	disk.Intercept(nil)
 	files := servingFiles("D", "C 3000", 5000)

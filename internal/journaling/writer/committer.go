@@ -13,7 +13,7 @@ import (
 
 // committer moves records from a queue to the journal.
 type committer struct {
-	*follower
+	*tailer
 	q *changeQueue
 	// base delivers the result of saving the snapshot that precedes the records. It is nil once that
 	// snapshot is on disk.
@@ -37,8 +37,8 @@ type committer struct {
 }
 
 // newCommitter returns the committer of an empty queue, and sets how long the queue's records wait.
-func (f *follower) newCommitter(q *changeQueue, base <-chan error) *committer {
-	w := &committer{follower: f, q: q, base: base}
+func (f *tailer) newCommitter(q *changeQueue, base <-chan error) *committer {
+	w := &committer{tailer: f, q: q, base: base}
 	if f.saved != nil {
 		q.wait = f.saved.mayWait
 	} else {

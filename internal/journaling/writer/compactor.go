@@ -21,7 +21,7 @@ import (
 // compactor saves snapshots that it makes from the journal, and removes old files. The cluster has
 // no work with these snapshots, and making them proves that the journal can be read.
 type compactor struct {
-	*follower
+	*tailer
 	cfg     *Config
 	disk    disk
 	newKeep bool // The retention limits are the defaults for a member's new journal (newMemberKeep), and not cfg.Keep.
@@ -30,15 +30,15 @@ type compactor struct {
 	toPrune bool // a snapshot was made, and old files have not been removed since
 	uptime  func() time.Duration
 
-	// seenBases is the number of snapshots copied from the cluster (follower.bases) at the last check.
+	// seenBases is the number of snapshots copied from the cluster (tailer.bases) at the last check.
 	// When that number grows, old files are pruned.
 	seenBases int64
 }
 
-// newCompactor returns the compactor for a follower's journal. uptime is how long this process has run,
+// newCompactor returns the compactor for a tailer's journal. uptime is how long this process has run,
 // by the monotonic clock.
-func newCompactor(f *follower, cfg *Config, uptime func() time.Duration) *compactor {
-	k := &compactor{follower: f, cfg: cfg, uptime: uptime}
+func newCompactor(f *tailer, cfg *Config, uptime func() time.Duration) *compactor {
+	k := &compactor{tailer: f, cfg: cfg, uptime: uptime}
 	var err error
 	if k.ages, err = loadAges(f.storage.FS(), f.dir, uptime); err != nil {
 		f.log.Warn("cannot read how old the snapshots are; they count as new, and are kept for longer", "err", err)
@@ -136,7 +136,7 @@ func (k *compactor) measure(a *journal.Archive) error {
 }
 
 // isSettled reports whether the journal has a snapshot, and its node is not reading it to recover.
-func (f *follower) isSettled() bool {
+func (f *tailer) isSettled() bool {
 	return f.state.durableRev() > 0 && (f.saved == nil || f.saved.connected.Load())
 }
 
@@ -257,7 +257,7 @@ func (k *compactor) isSnapshotDue(a *journal.Archive, durable int64) bool {
 }
 
 // saveSnapshot makes a snapshot of a revision from the journal's own files.
-func (f *follower) saveSnapshot(ctx context.Context, a *journal.Archive, rev int64) error {
+func (f *tailer) saveSnapshot(ctx context.Context, a *journal.Archive, rev int64) error {
 	begun := time.Now()
 	giveWay := f.precedence.newYielder(ctx)
 	head, stream, err := a.StreamAt(rev, func(int64) error {
@@ -387,3 +387,26 @@ func (a *snapshotAges) newestOf(age time.Duration) (newest int64) {
 	}
 	return newest
 }
+
+// newKeepName names an empty file that marks a journal which began with the retention newMemberKeep.
+// ages.json has the same fact. The separate file survives damage to ages.json.
+const newKeepName = "keep.less"
+
+// markIfNew creates the file newKeepName if the journal is empty, or already uses newMemberKeep. The
+// file has to be durable before the first snapshot is, because the journal no longer looks new then.
+func (a *snapshotAges) markIfNew(j *journal.Journal) error {
+	path := filepath.Join(filepath.Dir(a.path), newKeepName)
+	_, err := a.fsys.Stat(path)
+	isMarked := err == nil
+	a.now.NewKeep = a.now.NewKeep || isMarked || j.Highest() == 0
+	if isMarked || !a.now.NewKeep {
+		return nil
+	}
+	return fsenv.ReplaceFile(a.fsys, path, nil, 0o600)
+}
+
+// mayBeOfEarlierRelease reports whether an earlier release may have created the journal, because
+// markIfNew has not recorded it as new. Such a journal retains as much history as Config.Keep says,
+// while there is room. The lower limits of newMemberKeep would remove history that its operator may rely
+// on.
+func (a *snapshotAges) mayBeOfEarlierRelease() bool { return !a.now.NewKeep }

@@ -51,7 +51,7 @@ func TestCompactorWithADamagedHead(t *testing.T) {
 
 	s := newState("", "")
 	cfg := &Config{SnapshotAge: 24 * time.Hour, SnapshotBytes: 64 << 10, Keep: journal.Retention{Revs: 100}}
-	k := newCompactor(&follower{dir: dir, state: s, log: log}, cfg, func() time.Duration { return 0 })
+	k := newCompactor(&tailer{dir: dir, state: s, log: log}, cfg, func() time.Duration { return 0 })
 	rounds := func() (made int) {
 		for range 10 { // as many times five seconds
 			write(1) // 1 kB
@@ -98,7 +98,7 @@ func saveAt(t *testing.T, dir string, rev int64, heard time.Time) {
 func oldest(t *testing.T, dir string, ran time.Duration) int64 {
 	t.Helper()
 	var up time.Duration
-	f := &follower{dir: dir, state: newState("", ""), log: slog.New(slog.DiscardHandler)}
+	f := &tailer{dir: dir, state: newState("", ""), log: slog.New(slog.DiscardHandler)}
 	k := newCompactor(f, &Config{Keep: journal.Retention{Age: 30 * day}}, func() time.Duration { return up })
 	var a *journal.Archive
 	for _, up = range []time.Duration{0, ran} {

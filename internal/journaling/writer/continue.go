@@ -37,7 +37,7 @@ var (
 // crossRecoveries lets the journal follow all recoveries since its last revision. After an error it
 // may have followed some of them. Errors: errNoRecovery if there was none, and those of
 // needsSnapshot. After others, a further attempt may succeed.
-func (f *follower) crossRecoveries(ctx context.Context) error {
+func (f *tailer) crossRecoveries(ctx context.Context) error {
 	now, err := f.clusterRev(ctx)
 	if err != nil {
 		return err
@@ -73,9 +73,9 @@ func (f *follower) crossRecoveries(ctx context.Context) error {
 	return nil
 }
 
-// checkFormat returns errNewSnapshot if /ctl/format is 0. A backup of such a tree has to stay readable
-// by all releases, and some do not know the record that commitSuccessor writes.
-func (f *follower) checkFormat(ctx context.Context, rev int64) error {
+// checkFormat returns errNewSnapshot if /ctl/format is 0. The files of such a tree keep version 1 of
+// the journal's format, which lacks the record that commitSuccessor writes.
+func (f *tailer) checkFormat(ctx context.Context, rev int64) error {
 	text, _, err := f.c.Get(ctx, ctl.Format, client.At(rev))
 	if _, format := ctl.FormatNumbers(string(text)); err == nil && format == 0 {
 		return fmt.Errorf("%w: the tree's format (%s) is 0, which is too old", errNewSnapshot, ctl.Format)
@@ -104,7 +104,7 @@ type missedCluster struct {
 
 // missedClusters returns the clusters that have succeeded the journal's cluster up to revision rev, the
 // newest first. It returns errNewSnapshot unless recoveries alone lead there.
-func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []missedCluster, err error) {
+func (f *tailer) missedClusters(ctx context.Context, rev int64) (missed []missedCluster, err error) {
 	_, own := f.j.Cluster()
 	for want := ""; ; {
 		c, err := f.clusterAt(ctx, client.At(rev))
@@ -133,7 +133,7 @@ func (f *follower) missedClusters(ctx context.Context, rev int64) (missed []miss
 // recovered from the same cluster, at the same or an earlier revision. The journal's changes after
 // next.FromRev were then dropped. If next was recovered at a later revision, the journal lacks changes
 // that it can no longer insert.
-func (f *follower) hasInterruptedBefore(next lineage.Cluster) bool {
+func (f *tailer) hasInterruptedBefore(next lineage.Cluster) bool {
 	if next.FromRev >= f.j.Rev() { // This cheap check avoids loading the tree.
 		return false
 	}
@@ -143,7 +143,7 @@ func (f *follower) hasInterruptedBefore(next lineage.Cluster) bool {
 
 // lastClosedRev returns the last revision at which a recovered cluster did not serve clients yet. c
 // is that cluster as of the revision rev.
-func (f *follower) lastClosedRev(ctx context.Context, c lineage.Cluster, rev int64) (int64, error) {
+func (f *tailer) lastClosedRev(ctx context.Context, c lineage.Cluster, rev int64) (int64, error) {
 	for began := c.Began; c.Serves; {
 		_, written, err := f.c.Get(ctx, ctl.Begun, client.At(rev))
 		if err != nil {
@@ -161,7 +161,7 @@ func (f *follower) lastClosedRev(ctx context.Context, c lineage.Cluster, rev int
 
 // commitSuccessor commits the record with which the journal continues with the cluster id: the
 // files below /ctl at a revision. Error: errNewSnapshot if the journal does not take it.
-func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) error {
+func (f *tailer) commitSuccessor(ctx context.Context, id string, rev int64) error {
 	rec := &journal.Record{Rev: rev, Time: f.wall.Time().UnixNano(), Id: id}
 	for file, err := range f.c.Walk(ctx, ctl.Dir+"/**", client.At(rev)) {
 		if err != nil {
@@ -186,7 +186,7 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 	if f.saved != nil {
 		err = f.j.Commit()
 	} else {
-		err = (&committer{follower: f, recs: []*journal.Record{rec}}).commitRetrying(ctx)
+		err = (&committer{tailer: f, recs: []*journal.Record{rec}}).commitRetrying(ctx)
 		f.j.SaveMark()
 	}
 	if errors.Is(err, errFresh) {
@@ -204,13 +204,13 @@ func (f *follower) commitSuccessor(ctx context.Context, id string, rev int64) er
 }
 
 // clusterAt asks the connected node for its cluster.
-func (f *follower) clusterAt(ctx context.Context, when client.ReadOption) (lineage.Cluster, error) {
+func (f *tailer) clusterAt(ctx context.Context, when client.ReadOption) (lineage.Cluster, error) {
 	return readCluster(func(path string) ([]byte, int64, error) { return f.c.Get(ctx, path, when) })
 }
 
 // reachOrigin ensures that the journal's files outside /ctl are as of the revision origin, from which
 // the next cluster was recovered.
-func (f *follower) reachOrigin(ctx context.Context, origin int64) error {
+func (f *tailer) reachOrigin(ctx context.Context, origin int64) error {
 	switch rev := f.j.Rev(); {
 	case rev < origin:
 		return f.commitPast(ctx, rev+1, origin)
@@ -224,7 +224,7 @@ var errPastEnds = errors.New("all changes up to the last requested revision have
 
 // commitPast commits the changes of a range of revisions. Error: errNewSnapshot if the journal has
 // no room for them, or cannot take them.
-func (f *follower) commitPast(ctx context.Context, from, to int64) error {
+func (f *tailer) commitPast(ctx context.Context, from, to int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
 	defer reading.Wait()
@@ -232,7 +232,7 @@ func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 
 	q := newChangeQueue()
 	reading.Go(func() { q.end(f.readPast(ctx, q, from, to)) })
-	wr := committer{follower: f, q: q, backlog: true}
+	wr := committer{tailer: f, q: q, backlog: true}
 	switch err := wr.run(ctx); {
 	case errors.Is(err, errPastEnds):
 		return nil
@@ -245,7 +245,7 @@ func (f *follower) commitPast(ctx context.Context, from, to int64) error {
 
 // readPast reads the changes of a range of past revisions from the node, and puts them into q as
 // records. At the end of the range it returns errPastEnds.
-func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64) error {
+func (f *tailer) readPast(ctx context.Context, q *changeQueue, from, to int64) error {
 	var g grouper
 	for ev, err := range f.c.PastChanges(ctx, all, from, to) {
 		if err != nil {
@@ -262,7 +262,7 @@ func (f *follower) readPast(ctx context.Context, q *changeQueue, from, to int64)
 
 // checkOnlyCtl returns errNewSnapshot unless the journal has all changes of a range of revisions, and
 // these are below /ctl. commitSuccessor replaces all files below /ctl anyway.
-func (f *follower) checkOnlyCtl(from, to int64) error {
+func (f *tailer) checkOnlyCtl(from, to int64) error {
 	a, err := f.storage.Read(f.dir)
 	if isJournalDefect(err) {
 		return fmt.Errorf("%w: %w", errNewSnapshot, err)

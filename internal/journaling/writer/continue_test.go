@@ -259,7 +259,7 @@ func TestPendingChangesCrossNoRecovery(t *testing.T) {
 	defer n.End()
 
 	cfg := memberConfig(dir, n.Addr)
-	f := quietFollower(t, cfg)
+	f := quietTailer(t, cfg)
 	defer f.j.Close()
 	assert.Equal(t, nil, f.dial(t.Context(), cfg))
 	defer f.c.Close()

@@ -44,7 +44,7 @@ func TestJournalHoldsADayOfAFleet(t *testing.T) {
 	defer j.Close()
 
 	var up time.Duration
-	f := &follower{dir: dir, j: j, state: newState("", ""), log: log}
+	f := &tailer{dir: dir, j: j, state: newState("", ""), log: log}
 	cfg := &Config{SnapshotAge: day, SnapshotBytes: 16 << 20, KeepIsDefault: true}
 	k := newCompactor(f, cfg, func() time.Duration { return up })
 	rev := int64(1)

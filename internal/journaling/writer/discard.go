@@ -62,7 +62,7 @@ func (m *member) admitOwnNode(ctx context.Context) error {
 }
 
 // currentHead returns the head for a snapshot of the cluster's present revision.
-func (f *follower) currentHead(ctx context.Context) (*journal.Head, error) {
+func (f *tailer) currentHead(ctx context.Context) (*journal.Head, error) {
 	heard := f.wall.Time()
 	rev, err := f.clusterRev(ctx)
 	if err != nil {
@@ -72,7 +72,7 @@ func (f *follower) currentHead(ctx context.Context) (*journal.Head, error) {
 }
 
 // saveDiscarded saves the journal's newest tree, if it has one, as a snapshot that retention spares.
-func (f *follower) saveDiscarded() error {
+func (f *tailer) saveDiscarded() error {
 	var path string
 	err := f.runLong(func() (err error) {
 		path, err = f.j.SaveDiscarded()
@@ -120,7 +120,7 @@ func (m *member) saveIfDisputed() error {
 
 // replaceJournal begins the journal again with a snapshot of another cluster, which may have lower
 // revisions. If keep is true, the old files move to a subdirectory.
-func (f *follower) replaceJournal(ctx context.Context, head *journal.Head, keep bool) error {
+func (f *tailer) replaceJournal(ctx context.Context, head *journal.Head, keep bool) error {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 	var folder string

@@ -31,7 +31,7 @@ func compactorOn(t *testing.T, disk *memdisk.Disk, uptime *time.Duration) *compa
 	t.Helper()
 	cfg := memberConfig(memoryDir, "")
 	cfg.KeepIsDefault, cfg.storage = true, startOn(t, disk)
-	return newCompactor(quietFollower(t, cfg), cfg, func() time.Duration { return *uptime })
+	return newCompactor(quietTailer(t, cfg), cfg, func() time.Duration { return *uptime })
 }
 
 // saveSnapshotOn saves a snapshot of cluster A with one file of a size.
@@ -112,7 +112,7 @@ func TestRoomInRecovery(t *testing.T) {
 	}{{"the tree takes half of the space", reserve}, {"the tree takes most of it", mb}} {
 		disk := memdisk.New(1)
 		disk.SetCapacity(2 * mb)
-		f := compactorOn(t, disk, new(time.Duration)).follower
+		f := compactorOn(t, disk, new(time.Duration)).tailer
 		f.saved = newSavedReport("J")
 		f.recovering.Store(true)
 		saveSnapshotOn(t, f.storage, 100, c.snapshot)
@@ -120,7 +120,7 @@ func TestRoomInRecovery(t *testing.T) {
 
 		takes := func(backlog bool, path string, n int) bool {
 			recs := []*journal.Record{{Changes: []*journal.Change{{Path: path}}}}
-			return (&committer{follower: f, backlog: backlog, recs: recs}).checkRoom(n) == nil
+			return (&committer{tailer: f, backlog: backlog, recs: recs}).checkRoom(n) == nil
 		}
 		assert.T(t, !takes(false, "/x", 1000), "want no change of a client;", c.name)
 		assert.T(t, !takes(true, "/ctl/x", reserve), "want no large backlog;", c.name)
@@ -135,7 +135,7 @@ func TestRoomInRecovery(t *testing.T) {
 func TestBacklogUsesTheReleasedReserve(t *testing.T) {
 	disk := memdisk.New(1)
 	disk.SetCapacity(1000 * mb)
-	f := compactorOn(t, disk, new(time.Duration)).follower
+	f := compactorOn(t, disk, new(time.Duration)).tailer
 	f.saved = newSavedReport("J")
 	saveSnapshotOn(t, f.storage, 100, 2*mb)
 	assert.Equal(t, nil, f.fillReserve(new(reserveGoal)))
@@ -143,7 +143,7 @@ func TestBacklogUsesTheReleasedReserve(t *testing.T) {
 	f.recovering.Store(true)
 	assert.Equal(t, nil, f.releaseReserve())
 
-	w := &committer{follower: f, backlog: true}
+	w := &committer{tailer: f, backlog: true}
 	assert.Equal(t, nil, w.checkRoom(mb))
 	assert.NotEqual(t, nil, w.checkRoom(mb))
 }
@@ -152,7 +152,7 @@ func TestBacklogUsesTheReleasedReserve(t *testing.T) {
 func TestFullReserveReadsNothing(t *testing.T) {
 	disk := memdisk.New(1)
 	disk.SetCapacity(1000 * mb)
-	f := compactorOn(t, disk, new(time.Duration)).follower
+	f := compactorOn(t, disk, new(time.Duration)).tailer
 	var goal reserveGoal
 	for rev, size := range []int{1, mb} {
 		saveSnapshotOn(t, f.storage, int64(100+rev), size)

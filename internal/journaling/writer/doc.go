@@ -22,7 +22,7 @@
 // # Reading order
 //
 //   - config.go, run.go: the settings, and the goroutines of a writer.
-//   - follower.go, cluster_files.go: the watch, and the snapshot with which a journal begins.
+//   - tailer.go, cluster_files.go: the watch, and the snapshot with which a journal begins.
 //   - change_queue.go, committer.go: from the watch to the disk.
 //   - member.go, saved_report.go: the journal of a member, and its reports.
 //   - tick.go: the one wake-up a second that all periodic work shares.
@@ -34,5 +34,4 @@
 //   - compactor.go, space.go, mounts.go: snapshots and old files, full disks, and missing disks.
 //   - scrubber.go: verification in the background, and repairs.
 //   - state.go, reports.go, metrics.go: the status file, the report of a backup, and the metrics.
-//   - compat.go: journals and nodes of earlier releases.
 package writer

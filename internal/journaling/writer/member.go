@@ -21,7 +21,7 @@ import (
 // member follows the node next to it, and reports to the cluster what is on disk. It uses one
 // connection at a time: a node that starts again can be of another cluster.
 type member struct {
-	*follower
+	*tailer
 	dial   func(ctx context.Context) (*client.Client, error)
 	met    bool      // A node of the journal's cluster has answered at least once.
 	why    string    // the latest reason for which there is no connection
@@ -47,7 +47,7 @@ const (
 )
 
 // newMember makes f, which has no client yet, the writer of a member's journal. id is the journal's id.
-func newMember(f *follower, cfg *Config, id string) *member {
+func newMember(f *tailer, cfg *Config, id string) *member {
 	f.saved = newSavedReport(id)
 	f.every = cfg.CommitEvery
 	f.state.update(func(h *status.Journal) { h.Journal = id })
@@ -57,7 +57,7 @@ func newMember(f *follower, cfg *Config, id string) *member {
 	if cfg.parent != nil {
 		dialing.Keepalive = -1 // No keepalive is needed: the socket closes when the node ends.
 	}
-	return &member{follower: f, dial: func(ctx context.Context) (*client.Client, error) {
+	return &member{tailer: f, dial: func(ctx context.Context) (*client.Client, error) {
 		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 		defer cancel()
 		if cfg.parent != nil {

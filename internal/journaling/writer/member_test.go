@@ -182,7 +182,7 @@ func TestMemberWithoutNewSnapshot(t *testing.T) {
 	defer j.Close()
 	log, cfg := newTold(), memberConfig(dir, n.Addr)
 	cfg.Log = slog.New(log)
-	f, err := newFollower(cfg, j)
+	f, err := newTailer(cfg, j)
 	assert.Equal(t, nil, err)
 	m := newMember(f, cfg, id)
 	m.c, err = m.dial(t.Context())

@@ -47,7 +47,7 @@ func RunChild(link Link, cfg Config) {
 	cfg.parent = &parent{link: link}
 	told, pause := "", backoff(0)
 	for link.Life().Err() == nil {
-		err := runFollower(link.Life(), &cfg)
+		err := runTailer(link.Life(), &cfg)
 		if cfg.failure = err; err == nil || link.Life().Err() != nil {
 			pause = 0
 			continue

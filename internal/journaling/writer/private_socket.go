@@ -37,3 +37,13 @@ func (privateConn) RemoteAddr() net.Addr { return &net.UnixAddr{Name: "doozerd",
 func (c privateConn) SyscallConn() (syscall.RawConn, error) {
 	return c.Conn.(syscall.Conn).SyscallConn()
 }
+
+// dialSocketIfServed connects to the private socket of a node, if path names one and the node
+// listens there. Otherwise the caller dials the node's address.
+func dialSocketIfServed(ctx context.Context, path string) (conn net.Conn, ok bool) {
+	if path == "" {
+		return nil, false
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+	return conn, err == nil
+}

@@ -24,7 +24,7 @@ type renewalFilter struct {
 }
 
 // newRenewalFilter returns the filter for a watch, or nil for the journal of a member.
-func (f *follower) newRenewalFilter(ctx context.Context) *renewalFilter {
+func (f *tailer) newRenewalFilter(ctx context.Context) *renewalFilter {
 	if f.saved != nil {
 		return nil
 	}

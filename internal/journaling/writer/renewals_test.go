@@ -42,7 +42,7 @@ func TestBackupDropsRenewals(t *testing.T) {
 
 // A backup that has all changes but renewals is not behind.
 func TestDroppedRenewalsAreNoLag(t *testing.T) {
-	f := &follower{state: newState("", "")}
+	f := &tailer{state: newState("", "")}
 	filter := f.newRenewalFilter(t.Context())
 	filter.noteFormat([]byte("3"))
 	lagAfter := func(rev int64, path string) int64 {

@@ -22,7 +22,7 @@ const (
 
 // publishStatus writes the status file and informs the service manager. It does so every second
 // until ctx ends, and once more at the end.
-func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
+func (f *tailer) publishStatus(ctx context.Context, manager ServiceManager) {
 	service := &serviceReporter{manager: manager, log: f.log}
 	for more := true; more; more = awaitTick(ctx, statusEvery) {
 		f.saveStatus()
@@ -37,7 +37,7 @@ func (f *follower) publishStatus(ctx context.Context, manager ServiceManager) {
 // keepPolling measures a backup's lag by asking the cluster for its revision each second, until ctx
 // ends. Each poll makes the node hold a read lease, which keeps the heartbeats of an idle cluster
 // frequent. So keepPolling asks less often while only routine changes arrive.
-func (f *follower) keepPolling(ctx context.Context) {
+func (f *tailer) keepPolling(ctx context.Context) {
 	var pace idlePace
 	for before := int64(0); awaitTick(ctx, statusEvery); {
 		received := f.received.Load()
@@ -53,7 +53,7 @@ func (f *follower) keepPolling(ctx context.Context) {
 // backupMayWait returns how long a backup may delay the commit of records. Routine changes are delayed
 // until keepPolling next asks the cluster for its revision, and finds the backup behind. So an idle
 // backup syncs once for each poll, and shows no lag.
-func (f *follower) backupMayWait(recs []*journal.Record) time.Duration {
+func (f *tailer) backupMayWait(recs []*journal.Record) time.Duration {
 	if !isRoutine(recs) || f.state.isInDoubt() {
 		return 0
 	}
@@ -61,7 +61,7 @@ func (f *follower) backupMayWait(recs []*journal.Record) time.Duration {
 }
 
 // pollRev asks the cluster for its revision.
-func (f *follower) pollRev(ctx context.Context) {
+func (f *tailer) pollRev(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	begun := time.Now()
@@ -76,14 +76,14 @@ func (f *follower) pollRev(ctx context.Context) {
 // clusterRev returns the cluster's revision. The journal of a member asks only its node: the
 // cluster may wait for this journal, and a linearizable read would make the node hold a read lease,
 // for which each write waits.
-func (f *follower) clusterRev(ctx context.Context) (int64, error) {
+func (f *tailer) clusterRev(ctx context.Context) (int64, error) {
 	if f.saved != nil {
 		return f.c.Rev(ctx, client.Local())
 	}
 	return f.c.Rev(ctx)
 }
 
-func (f *follower) saveStatus() {
+func (f *tailer) saveStatus() {
 	now := f.state.get(time.Now())
 	if err := now.Save(f.storage.FS(), f.dir); err != nil {
 		f.log.Debug("cannot write the status", "err", err)
@@ -99,7 +99,7 @@ const (
 )
 
 // sendReports writes the durable revision to the store after each change of it, until ctx ends.
-func (f *follower) sendReports(ctx context.Context) {
+func (f *tailer) sendReports(ctx context.Context) {
 	var last time.Time
 	for {
 		select {
@@ -129,7 +129,7 @@ func (f *follower) sendReports(ctx context.Context) {
 }
 
 // writeReport sets the file of a report.
-func (f *follower) writeReport(ctx context.Context, path string, value []byte) error {
+func (f *tailer) writeReport(ctx context.Context, path string, value []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	_, err := f.c.Set(ctx, path, client.Clobber, value)

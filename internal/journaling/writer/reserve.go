@@ -30,7 +30,7 @@ func (d disk) reserve() int64 {
 }
 
 // reserved returns the current size of the reserve file, which holds disk space for a recovery.
-func (f *follower) reserved() int64 {
+func (f *tailer) reserved() int64 {
 	info, err := f.storage.FS().Stat(filepath.Join(f.dir, reserveName))
 	if err != nil {
 		return 0
@@ -54,7 +54,7 @@ type reserveGoal struct{ snapshot, size int64 }
 
 // fillReserve grows the reserve file toward its intended size. It measures the journal, and updates
 // goal, only if the reserve is below the goal or there is a new snapshot.
-func (f *follower) fillReserve(goal *reserveGoal) error {
+func (f *tailer) fillReserve(goal *reserveGoal) error {
 	snapshot := f.state.get(time.Now()).Snapshot
 	if snapshot == goal.snapshot && goal.size > 0 && f.reserved() >= goal.size {
 		return nil
@@ -80,7 +80,7 @@ func (f *follower) fillReserve(goal *reserveGoal) error {
 
 // releaseReserve frees the disk space that the reserve file holds for a recovery, so that the journal
 // can use it.
-func (f *follower) releaseReserve() error {
+func (f *tailer) releaseReserve() error {
 	f.released = cmp.Or(f.reserved(), f.released)
 	err := f.storage.FS().Remove(filepath.Join(f.dir, reserveName))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -28,7 +28,7 @@ func TestOwnFilesKeepRoom(t *testing.T) {
 	for _, size := range []int64{2*mb + mb/2, 1000*mb + mb/2} { // the free space passes no multiple of 1 MB
 		disk := memdisk.New(1)
 		disk.SetCapacity(size)
-		m := &member{follower: compactorOn(t, disk, new(time.Duration)).follower}
+		m := &member{tailer: compactorOn(t, disk, new(time.Duration)).tailer}
 		m.saved = newSavedReport("J")
 		checkRoom := func() {
 			t.Helper()
@@ -74,7 +74,7 @@ func TestReserve(t *testing.T) {
 
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.MakeAll(dir))
-	f := quietFollower(t, memberConfig(dir+"/good", ""))
+	f := quietTailer(t, memberConfig(dir+"/good", ""))
 	defer f.j.Close()
 	_, d, err := f.readDisk()
 	assert.Equal(t, nil, err)

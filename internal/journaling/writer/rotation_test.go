@@ -18,7 +18,7 @@ func TestBackupReportsOnlyRealRotations(t *testing.T) {
 	_, addr, end, err := fakenode.Serve()
 	assert.Equal(t, nil, err)
 	defer end()
-	b := &backup{follower: new(follower), cfg: new(Config)}
+	b := &backup{tailer: new(tailer), cfg: new(Config)}
 	b.c, err = client.Dial(t.Context(), addr)
 	assert.Equal(t, nil, err)
 	defer b.c.Close()

@@ -18,10 +18,10 @@ import (
 
 // Run writes a journal until ctx ends, or until an error occurs that a retry cannot fix. After
 // the end of ctx, the writer of a member still writes and reports the changes that have arrived.
-func Run(ctx context.Context, cfg Config) error { return runFollower(ctx, &cfg) }
+func Run(ctx context.Context, cfg Config) error { return runTailer(ctx, &cfg) }
 
-// runFollower opens the journal, and follows the cluster.
-func runFollower(ctx context.Context, cfg *Config) (err error) {
+// runTailer opens the journal, and follows the cluster.
+func runTailer(ctx context.Context, cfg *Config) (err error) {
 	log := cfg.Log
 	cfg.storage, cfg.wall = journal.DiskOf(ctx), netenv.WallClock(ctx)
 	if err := awaitDisk(ctx, cfg); err != nil {
@@ -56,7 +56,7 @@ func runFollower(ctx context.Context, cfg *Config) (err error) {
 		}
 	}()
 
-	f, err := newFollower(cfg, j)
+	f, err := newTailer(cfg, j)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (cfg *Config) reserveJournal(ctx context.Context) (release func() error, er
 
 // runWith calls follow with ctx. Meanwhile it saves snapshots, and publishes the state, at most
 // until the context beside ends.
-func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func(context.Context) error) error {
+func (f *tailer) runWith(ctx, beside context.Context, cfg *Config, follow func(context.Context) error) error {
 	beside, cancel := context.WithCancel(beside)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -105,7 +105,7 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	begun := time.Now()
 	k := newCompactor(f, cfg, func() time.Duration { return time.Since(begun) }) // time.Since uses the monotonic clock.
 	running.Go(func() { k.run(beside) })
-	running.Go(func() { (&scrubber{follower: f}).run(beside) })
+	running.Go(func() { (&scrubber{tailer: f}).run(beside) })
 	running.Go(func() { f.publishStatus(beside, cfg.Service) })
 	err := follow(ctx)
 	if err != nil { // Without the error, the final status would show a working journal.
@@ -115,14 +115,14 @@ func (f *follower) runWith(ctx, beside context.Context, cfg *Config, follow func
 	return err
 }
 
-// newFollower returns a follower without a client.
-func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
+// newTailer returns a tailer without a client.
+func newTailer(cfg *Config, j *journal.Journal) (*tailer, error) {
 	a, err := cfg.storage.Read(cfg.Dir)
 	if err != nil && !errors.Is(err, journal.ErrNotJournal) { // ErrNotJournal means that the journal is empty.
 		return nil, err
 	}
 
-	f := &follower{
+	f := &tailer{
 		storage: cfg.storage,
 		wall:    cfg.wall,
 		dir:     cfg.Dir,
@@ -156,7 +156,7 @@ func newFollower(cfg *Config, j *journal.Journal) (*follower, error) {
 }
 
 // dial connects f.c to the journal's cluster.
-func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
+func (f *tailer) dial(ctx context.Context, cfg *Config) (err error) {
 	dialing := cfg.Client
 	dialing.Log, dialing.Admit = f.log, f.who.admitNode
 	f.c, err = dialing.Dial(ctx, cfg.Addr)
@@ -175,7 +175,7 @@ func (f *follower) dial(ctx context.Context, cfg *Config) (err error) {
 }
 
 // mayRead returns an error only if the client lacks permission to read. It ignores other errors, after
-// which the follower retries anyway.
+// which the tailer retries anyway.
 func mayRead(ctx context.Context, c *client.Client) error {
 	if _, _, err := c.Get(ctx, ctl.Name, client.Local()); errors.Is(err, client.ErrPermission) {
 		return err

@@ -231,7 +231,7 @@ func (s *savedReport) awaitReport(ctx context.Context, last time.Time) bool {
 }
 
 // reportSaved writes to the tree which revision is on disk, until ctx ends.
-func (f *follower) reportSaved(ctx context.Context) {
+func (f *tailer) reportSaved(ctx context.Context) {
 	var last time.Time
 	for f.saved.awaitReport(ctx, last) {
 		last = time.Now()

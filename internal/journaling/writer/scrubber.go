@@ -15,11 +15,11 @@ import (
 )
 
 // scrubber reads the files of a journal again and again, so that damage is found while the cluster
-// still has the data. If the newest tree is damaged, it asks the follower for a snapshot of the
+// still has the data. If the newest tree is damaged, it asks the tailer for a snapshot of the
 // cluster, which passes the same check of identity as each change. Damaged history cannot be
 // repaired, and is only reported. The scrubber changes and removes no data.
 type scrubber struct {
-	*follower
+	*tailer
 	due   time.Time // when the next verification begins
 	retry backoff   // the pause after a verification that did not finish
 
@@ -166,7 +166,7 @@ func (s *scrubber) requestRepair(damage error) {
 }
 
 // updateReach notes how far back the journal reaches. After an error the next verification tries again.
-func (f *follower) updateReach() {
+func (f *tailer) updateReach() {
 	a, err := f.storage.Read(f.dir)
 	if err == nil {
 		f.state.setReach(a)

@@ -33,12 +33,12 @@ func flipLastBit(t *testing.T, fsys fsenv.FS, path string) {
 }
 
 // scrubbing runs a scrubber for a journal with a snapshot of revision 100, until the test ends.
-func scrubbing(t *testing.T, disk *memdisk.Disk, size int) *follower {
+func scrubbing(t *testing.T, disk *memdisk.Disk, size int) *tailer {
 	t.Helper()
-	f := compactorOn(t, disk, new(time.Duration)).follower
+	f := compactorOn(t, disk, new(time.Duration)).tailer
 	saveSnapshotOn(t, f.storage, 100, size)
 	f.state.setDurable(100, nil)
-	go (&scrubber{follower: f}).run(t.Context())
+	go (&scrubber{tailer: f}).run(t.Context())
 	return f
 }
 
@@ -147,7 +147,7 @@ func TestIDIsWrittenAgain(t *testing.T) {
 			if content != "deleted" && content != "emptied" {
 				assert.Equal(t, nil, os.WriteFile(filepath.Join(f.dir, "id"), []byte(content), 0o600))
 			}
-			w := &committer{follower: f, q: q}
+			w := &committer{tailer: f, q: q}
 			commit := func(rev int64) error {
 				time.Sleep(idEvery)
 				r := &journal.Record{Rev: rev, Changes: []*journal.Change{{Path: "/a"}}}

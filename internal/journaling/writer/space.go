@@ -36,7 +36,7 @@ type disk struct {
 }
 
 // measureDisk returns the state of the file system with a journal.
-func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
+func (f *tailer) measureDisk(a *journal.Archive) (disk, error) {
 	size, free, err := f.storage.FS().Space(a.Dir)
 	if err != nil {
 		return disk{}, err
@@ -60,7 +60,7 @@ func (f *follower) measureDisk(a *journal.Archive) (disk, error) {
 
 // folderBytes returns the size of all files of the journal, including an unfinished snapshot.
 // Discarded trees count like the files of other programs, because only an operator frees their space.
-func (f *follower) folderBytes() (n int64, hasDiscarded bool, err error) {
+func (f *tailer) folderBytes() (n int64, hasDiscarded bool, err error) {
 	entries, err := f.storage.FS().ReadDir(f.dir)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), discardedPrefix) {
@@ -73,7 +73,7 @@ func (f *follower) folderBytes() (n int64, hasDiscarded bool, err error) {
 }
 
 // readDisk opens the journal, and measures its disk.
-func (f *follower) readDisk() (a *journal.Archive, d disk, err error) {
+func (f *tailer) readDisk() (a *journal.Archive, d disk, err error) {
 	if a, err = f.storage.Read(f.dir); err == nil {
 		d, err = f.measureDisk(a)
 	}
@@ -212,7 +212,7 @@ func (w *committer) limitSegment(n int) {
 // makeRoom makes room for n bytes in a member's journal: it removes the oldest history, or replaces
 // changes by a snapshot. It returns false if it can do neither. full is whether the disk itself has
 // refused to take more.
-func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, error) {
+func (f *tailer) makeRoom(ctx context.Context, n int64, full bool) (bool, error) {
 	f.tidying.Lock()
 	defer f.tidying.Unlock()
 
@@ -239,7 +239,7 @@ func (f *follower) makeRoom(ctx context.Context, n int64, full bool) (bool, erro
 }
 
 // removeHistory is the part of makeRoom that removes the oldest history.
-func (f *follower) removeHistory(n int64, full bool) (bool, error) {
+func (f *tailer) removeHistory(n int64, full bool) (bool, error) {
 	a, d, err := f.readDisk()
 	if err != nil {
 		return false, err
@@ -262,7 +262,7 @@ func (f *follower) removeHistory(n int64, full bool) (bool, error) {
 
 // treeFits reports whether there is room for a snapshot of the node's present tree, next to the old
 // files.
-func (f *follower) treeFits(ctx context.Context) bool {
+func (f *tailer) treeFits(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s, err := f.c.Status(ctx)

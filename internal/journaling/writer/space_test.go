@@ -65,12 +65,12 @@ func TestLimitKeep(t *testing.T) {
 	assert.Equal(t, int64(1e9), limitKeep(newMemberKeep, 4e9).Bytes)
 }
 
-// quietFollower returns a follower with an open journal, and without a cluster.
-func quietFollower(t *testing.T, cfg *Config) *follower {
+// quietTailer returns a tailer with an open journal, and without a cluster.
+func quietTailer(t *testing.T, cfg *Config) *tailer {
 	t.Helper()
 	j, err := journal.Open(cfg.Dir, journal.Config{Log: cfg.Log, Disk: cfg.storage})
 	assert.Equal(t, nil, err)
-	f, err := newFollower(cfg, j)
+	f, err := newTailer(cfg, j)
 	assert.Equal(t, nil, err)
 	return f
 }
@@ -89,7 +89,7 @@ func TestNewJournalsKeepLess(t *testing.T) {
 		for i := range 2 { // also when it is not empty any longer
 			cfg := memberConfig(dir, "")
 			cfg.KeepIsDefault = true
-			f := quietFollower(t, cfg)
+			f := quietTailer(t, cfg)
 			k := newCompactor(f, cfg, func() time.Duration { return 0 })
 			assert.Equal(t, c.new, k.newKeep, c.name)
 			assert.Equal(t, nil, k.ages.save())
@@ -106,7 +106,7 @@ func TestMakeRoom(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.MakeAll(dir))
 	dir += "/good"
-	f := quietFollower(t, memberConfig(dir, ""))
+	f := quietTailer(t, memberConfig(dir, ""))
 	made, err := f.makeRoom(t.Context(), 10, false)
 	assert.Equal(t, nil, err)
 	assert.T(t, made)
@@ -131,7 +131,7 @@ func TestDiscardedTreeIsNoRoom(t *testing.T) {
 	dir := t.TempDir()
 	assert.Equal(t, nil, testjournal.Make(dir, false))
 	assert.Equal(t, nil, os.WriteFile(dir+"/discarded-A-1.snap", make([]byte, mb), 0o600))
-	f := quietFollower(t, memberConfig(dir, ""))
+	f := quietTailer(t, memberConfig(dir, ""))
 	defer f.j.Close()
 	_, d, err := f.readDisk()
 	assert.Equal(t, nil, err)

@@ -19,7 +19,7 @@ func TestJournalKeepsAWeek(t *testing.T) {
 	defer j.Close()
 
 	rev := int64(1) // one for each day
-	f := &follower{dir: dir, j: j, state: newState("", ""), log: log}
+	f := &tailer{dir: dir, j: j, state: newState("", ""), log: log}
 	cfg := &Config{SnapshotAge: day, SnapshotBytes: 16 << 20, KeepIsDefault: true}
 	k := newCompactor(f, cfg, func() time.Duration { return time.Duration(rev) * day })
 	assert.Equal(t, nil, j.Begin("c", "i", rev))

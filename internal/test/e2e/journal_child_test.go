@@ -140,7 +140,7 @@ func TestKilledNodeLosesNothing(t *testing.T) {
 func TestNextNodeWaitsForJournal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	before, err := journal.TakeTurn(dir)
+	before, err := new(journal.Disk).TakeTurn(dir)
 	assert.Equal(t, nil, err)
 	n := start(t, "A", "-l", "127.0.0.1:0", "-w", "false", "-recover", dir)
 	n.logged(t, "the journal writer of another node still writes this journal")

@@ -98,7 +98,7 @@ func attachTo(
 
 // checkReads refuses to join a cluster through the node at addr if reads require a secret there, but not
 // here: this node would show the whole tree to every client that reaches it. It asks as a client without
-// a secret does, because nodes of all releases answer that. Nodes that have joined do not compare their
+// a secret does, and so sees what such a client gets. Nodes that have joined do not compare their
 // secrets for reads, so these can be changed node by node.
 func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr string) error {
 	if cfg.OpenReads || me.Secrets.Everybody() != access.Read {

@@ -56,8 +56,7 @@ func (s *seeker) currentDecision() recovery.Decision {
 }
 
 // guardedTree calls get to fetch a tree, and returns the tree only if it may replace this node's data.
-// The earlier check of the sender's offer is not enough: another node can have the address by now, and
-// older releases do not report their cluster's ancestry.
+// The earlier check of the sender's offer is not enough: another node can have the address by now.
 func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.State, error)) (*snapshot.State, error) {
 	o := s.reader.current
 	own, inJournal := recovery.Reply{Decision: decision}, int64(0)
@@ -89,7 +88,6 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 	}
 	switch following(next) {
 	case recovery.Refused:
-		s.refused.Store(&next)
 		return nil, &waitError{proto.ReasonNeedsDecision, "the cluster " + next.Cluster + " lacks data of this node"}
 	case recovery.Discarding:
 		s.findings.Discards = inJournal
@@ -98,15 +96,6 @@ func (s *seeker) guardedTree(decision recovery.Decision, get func() (*snapshot.S
 			"cluster", recovery.ClusterOf(v), "had", own.State.Cluster, "rev", own.State.Rev)
 	}
 	return tree, nil
-}
-
-// addKnownLine fills in state.Line, the cluster's ancestry, which nodes of older releases do not report.
-// It takes the ancestry from a tree of the same cluster that this node has fetched and refused.
-// Otherwise the node would fetch that tree again in each round.
-func (s *seeker) addKnownLine(state *proto.TreeState) {
-	if known := s.refused.Load(); known != nil && state != nil && len(state.Line) == 0 && state.Cluster == known.Cluster {
-		state.Line = handshake.EncodeState(*known).Line
-	}
 }
 
 // noteHolder detects that this node runs on a copy of another node's journal: a node with a tree has the

@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/sys/netenv"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -26,11 +24,8 @@ import (
 type plan struct {
 	seeds, members, extras int
 	lossy, slow, restless  float64
-	// share of the processes that are of a release that founds clusters at revision 0 alone
-	older float64
 
 	// Bugs.
-	blind         bool // the first revision does not depend on the releases of the others
 	someFound     bool // seeds that do not answer are left out
 	eachFounds    bool // every seed founds, not only the first
 	strangersTake bool // everybody may take a tree whose cluster has not begun
@@ -58,7 +53,6 @@ func (c *simCluster) rev() int64 {
 type simNode struct {
 	id     string
 	place  int
-	older  bool
 	dead   bool
 	stage  proto.Stage
 	tree   *simCluster
@@ -67,20 +61,7 @@ type simNode struct {
 }
 
 // unbegun reports whether n takes the members of its cluster to have agreed on nothing yet.
-func (n *simNode) unbegun() bool {
-	if n.older {
-		return n.tree.rev() < simAlpha
-	}
-	return n.tree.rev() < n.begins
-}
-
-// speaks is the version of the peer protocol between two nodes.
-func (n *simNode) speaks(other *simNode) uint32 {
-	if n.older || other.older {
-		return handshake.VersionFirstCommit - 1
-	}
-	return handshake.VersionFirstCommit
-}
+func (n *simNode) unbegun() bool { return n.tree.rev() < n.begins }
 
 type simWorld struct {
 	plan
@@ -111,7 +92,6 @@ func (w *simWorld) start(place int) {
 		id:    fmt.Sprintf("%d.%d", place, w.ids),
 		place: place,
 		stage: proto.Stage_NONE,
-		older: w.rnd.Float64() < w.older,
 	}
 	w.at[place] = n
 	w.note("%s starts", n.id)
@@ -164,14 +144,14 @@ func (w *simWorld) ask(n *simNode) {
 			}
 		}
 		if i == n.place {
-			said(seedReply{Addr: addrOf(i), ID: n.id, Version: n.speaks(n), Stage: proto.Stage_NONE})
+			said(seedReply{Addr: addrOf(i), ID: n.id, Stage: proto.Stage_NONE})
 			continue
 		}
 
 		w.send(n.place, i, func() {
 			answer := seedReply{Addr: addrOf(i), Problem: errors.New("connection refused")}
 			if other := w.at[i]; other != nil {
-				answer = seedReply{Addr: addrOf(i), ID: other.id, Version: n.speaks(other), Stage: other.stage}
+				answer = seedReply{Addr: addrOf(i), ID: other.id, Stage: other.stage}
 			}
 			w.send(i, n.place, func() { said(answer) })
 		})
@@ -199,7 +179,7 @@ func (w *simWorld) decide(n *simNode, round []seedReply) {
 	case next.Kind == recovery.StartConfirm:
 		w.ask(n)
 	case next.Kind == recovery.StartFound:
-		c := &simCluster{name: fmt.Sprint("cluster", len(w.clusters)), first: w.firstRev(n, round)}
+		c := &simCluster{name: fmt.Sprint("cluster", len(w.clusters)), first: w.firstRev()}
 		for _, m := range round[:min(w.members, len(round))] {
 			c.members = append(c.members, w.node(m.ID))
 		}
@@ -213,20 +193,11 @@ func (w *simWorld) decide(n *simNode, round []seedReply) {
 	}
 }
 
-// firstRev returns the revision at which n has a cluster begin. If n knows how, that is above all
-// earlier ones.
-func (w *simWorld) firstRev(n *simNode, round []seedReply) int64 {
-	clock := store.FirstRev(time.Date(2027, 1, 1, 0, 0, 0, w.Now*int(time.Millisecond), time.UTC))
-	switch {
-	case n.older:
-		return 0
-	case w.blind:
-		return clock
-	}
-
-	first := firstRev(round, clock)
+// firstRev returns the revision at which a cluster begins now. It has to be above all earlier ones.
+func (w *simWorld) firstRev() int64 {
+	first := store.FirstRev(time.Date(2027, 1, 1, 0, 0, 0, w.Now*int(time.Millisecond), time.UTC))
 	for _, c := range w.clusters {
-		if w.older == 0 && c.begun && c.rev() >= first {
+		if c.begun && c.rev() >= first {
 			w.failed = fmt.Errorf("at %d a cluster begins at revision %d, and %s got to %d",
 				w.Now, first, c.name, c.rev())
 		}
@@ -278,8 +249,7 @@ func (w *simWorld) take(n *simNode, from int) {
 				return
 			}
 			done = true
-			n.stage, n.tree, n.begins = proto.Stage_TREE, other.tree, snapshot.FirstCommit(n.speaks(other), said,
-				simAlpha)
+			n.stage, n.tree, n.begins = proto.Stage_TREE, other.tree, said
 			w.note("%s takes %s from %s", n.id, n.tree.name, other.id)
 		})
 	})

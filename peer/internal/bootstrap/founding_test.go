@@ -22,7 +22,6 @@ func simulate(seed uint64, plant func(*plan)) (trace []string, failed error) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	often := func(most float64) float64 { return most * rnd.Float64() * float64(rnd.IntN(2)) }
 	p := plan{seeds: 1 + rnd.IntN(5), extras: rnd.IntN(2), lossy: often(0.3), slow: often(0.5), restless: often(0.5)}
-	p.older = often(1)
 	p.members = p.seeds
 	if rnd.IntN(4) == 0 {
 		p.members = 1 + rnd.IntN(p.seeds)
@@ -125,12 +124,11 @@ func TestFoundingRulesAreNeeded(t *testing.T) {
 		"only the first founds":             func(p *plan) { p.eachFounds = true },
 		"what cannot begin is given up":     func(p *plan) { p.stubborn = true },
 		"strangers wait until it has begun": func(p *plan) { p.strangersTake = true },
-		"older nodes get a low revision":    func(p *plan) { p.older, p.blind = 0.3, true },
 	} {
 		found := uint64(0)
 		for seed := uint64(1); seed < 10_000 && found == 0; seed++ {
 			_, err := simulate(seed, func(p *plan) {
-				p.seeds, p.members, p.lossy, p.slow, p.restless, p.older = 5, 5, 0, 0.1, 0.3, 0
+				p.seeds, p.members, p.lossy, p.slow, p.restless = 5, 5, 0, 0.1, 0.3
 				plant(p)
 			})
 			if err != nil {

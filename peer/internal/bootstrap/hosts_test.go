@@ -284,7 +284,7 @@ func (n *testNode) serve(ctx context.Context, nc net.Conn) {
 			Configs: []*proto.Membership{{From: m.Configs[0].From, Members: m.Configs[0].Members}},
 		}, nil
 	}
-	_ = snapshot.Send(conn, handshake.Version(hello), m, nothing, snapshot.NewCopies(func() int64 { return 1 }))
+	_ = snapshot.Send(conn, m, nothing, snapshot.NewCopies(func() int64 { return 1 }))
 }
 
 // untilTogether waits until all nodes are in one cluster that works, and returns its tree.

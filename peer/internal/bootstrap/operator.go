@@ -67,7 +67,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 	s.own.Decision.Follow = cluster
 	own := s.own
 	i := slices.IndexFunc(s.replies, func(r recovery.Reply) bool { return r.Quorum && own.HasChosen(r.State) })
-	overrule := i >= 0 && recovery.Contests(undecided, s.replies[i]) && s.byAddr[own.Addr].Offer.GetDeclares()
+	overrule := i >= 0 && recovery.Contests(undecided, s.replies[i])
 	switch {
 	case own.HasTree && own.State.Cluster == cluster:
 		return op.awaitServing(ctx, own)
@@ -88,7 +88,7 @@ func (op Operator) Follow(ctx context.Context, cluster string) error {
 		"Its journal saves the old tree first, as %s, and its changes in a folder next to that.\n",
 		own.Addr, describeState(own), s.replies[i].State.Cluster, s.replies[i].Addr,
 		journal.DiscardedPattern(op.Config.Recover))
-	if err := op.confirmPlan(s, plan+givenUp, []recovery.Reply{own}); err != nil {
+	if err := op.confirmPlan(plan + givenUp); err != nil {
 		return err
 	}
 	s.own.Decision.Overrule = overrule
@@ -120,16 +120,12 @@ func (op Operator) ForceQuorum(ctx context.Context, supersede bool) error {
 		return err
 	}
 
-	old := slices.IndexFunc(plan.Survivors, func(r recovery.Reply) bool { return !s.byAddr[r.Addr].Offer.GetDeclares() })
-	if supersede && old >= 0 {
-		return fmt.Errorf("the node at %s runs a release without -supersede: upgrade it first", plan.Survivors[old].Addr)
-	}
 	backup, err := op.describeBackup(ctx, plan.From.State)
 	if err != nil {
 		return err
 	}
-	err = op.confirmPlan(s, describeForce(plan, s.replies, supersede, op.Me.Drill)+backup, plan.Survivors)
-	if err == nil && !supersede && old < 0 && op.Declare != nil && !op.Me.Drill {
+	err = op.confirmPlan(describeForce(plan, s.replies, supersede, op.Me.Drill) + backup)
+	if err == nil && !supersede && op.Declare != nil && !op.Me.Drill {
 		supersede, err = op.Declare()
 	}
 	if err != nil {
@@ -155,7 +151,7 @@ func (op Operator) RaiseRevisions(ctx context.Context) error {
 		"The members will recover it above that. Clients wait while they read their journals.\n"+
 		"No write is lost. Files keep their revisions, and the holders of locks their tokens.\n",
 		s.own.State.Cluster, s.own.State.Rev, s.own.RaiseAbove)
-	if err := op.confirmPlan(s, plan, nodes); err != nil {
+	if err := op.confirmPlan(plan); err != nil {
 		return err
 	}
 
@@ -217,14 +213,8 @@ func describeForce(p *recovery.ForcePlan, replies []recovery.Reply, supersede, d
 	return b.String()
 }
 
-// confirmPlan returns an error unless all of the nodes support operators' decisions, and the person
-// confirms the plan.
-func (op Operator) confirmPlan(s *survey, plan string, nodes []recovery.Reply) error {
-	for _, r := range nodes {
-		if !takesDecisions(s.byAddr[r.Addr]) {
-			return fmt.Errorf("the node at %s runs a release without this command: upgrade it first", r.Addr)
-		}
-	}
+// confirmPlan returns an error unless the person confirms the plan.
+func (op Operator) confirmPlan(plan string) error {
 	if yes, err := op.Confirm(plan); err != nil || !yes {
 		return cmp.Or(err, ErrDeclined)
 	}

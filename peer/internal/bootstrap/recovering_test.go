@@ -60,7 +60,7 @@ func TestDecideRecovery(t *testing.T) {
 	none, taking, tree := proto.Stage_NONE, proto.Stage_TAKING, proto.Stage_TREE
 	silent := seedReply{Addr: "c:1", Problem: errors.New("connection refused")}
 	a, b := answerOf("A", none, state(5)), answerOf("B", none, state(7))
-	plain := func(w seedReply) seedReply { w.Offer, w.Journal = nil, ""; return w } // of an earlier release
+	plain := func(w seedReply) seedReply { w.Offer, w.Journal = nil, ""; return w }
 	reading := func(w seedReply) seedReply { w.Offer = new(proto.Offer); return w }
 	quorum := func(w seedReply) seedReply { w.Offer.Quorum = true; return w }
 	empty := recovery.State{}

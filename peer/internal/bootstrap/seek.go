@@ -63,8 +63,7 @@ type seeker struct {
 
 	// The next fields record operators' decisions, and protect the node's data: see decision.go.
 	decided  atomic.Pointer[timedDecision]
-	refused  atomic.Pointer[recovery.State] // the state of the last tree that was fetched and refused
-	original founder                        // the node whose journal this one has a copy of
+	original founder // the node whose journal this one has a copy of
 
 	logged   atomic.Pointer[proto.Wait] // the reason to wait that was reported last
 	loggedAt time.Time
@@ -366,7 +365,6 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 		return seedReply{Addr: addr, Problem: cmp.Or(noConn, err)}
 	}
 
-	s.addKnownLine(hello.GetOffer().GetState())
 	w := replyIn(hello, addr)
 	w.Problem = checkFounder(me, hello)
 	if claimed {
@@ -399,7 +397,7 @@ func checkFounder(me *handshake.Identity, h *proto.Hello) error {
 			strings.Join(h.Seeds, " "), strings.Join(me.Seeds, " "))
 	case int(h.Members) != me.Members:
 		return fmt.Errorf("-members is %d there, and %d here: give all nodes the same number", h.Members, me.Members)
-	case handshake.Version(h) >= handshake.VersionFirstCommit && h.ReadsTakeSecret != me.ReadsTakeSecret():
+	case h.ReadsTakeSecret != me.ReadsTakeSecret():
 		return fmt.Errorf("only one of the two nodes has %s: give all nodes the same secrets", secretenv.ROVariable)
 	}
 	return nil
@@ -463,7 +461,7 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 // configured number.
 func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
 	s.setStage(proto.Stage_TAKING)
-	first, format := firstRev(round, s.cfg.clockRev()), firstFormat(round)
+	first, format := s.cfg.clockRev(), firstFormat(round)
 	round = round[:min(len(round), max(1, s.cfg.Members))] // Members is 0 for a node without seeds
 	var members []founder
 	for _, w := range round {

@@ -44,8 +44,8 @@ func SaveSuperseder(ctx context.Context, dir string, by lineage.Line) error {
 }
 
 // Outdates reports whether served, the ancestry of a cluster in which the node has served, has a later
-// -supersede declaration than the remembered ancestry. The remembered one then has to be replaced: it
-// would apply again if a founder of an older release dropped the later declaration.
+// -supersede declaration than the remembered ancestry. The remembered one then has to be replaced: the
+// node would otherwise pass on a declaration that an operator has reversed.
 func Outdates(served, remembered lineage.Line) bool {
 	return len(remembered) > 0 && served.Declared() > remembered.Declared()
 }

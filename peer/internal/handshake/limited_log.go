@@ -13,12 +13,12 @@ import (
 )
 
 // A LimitedLog writes at most LogLines lines within each LogWindow. It writes a warning again after
-// LogRepeat, so that a node with a wrong certificate, which tries again all the time, does not fill
+// logRepeat, so that a node with a wrong certificate, which tries again all the time, does not fill
 // the logs of the others.
 const (
 	LogLines  = 20
 	LogWindow = 10 * time.Second
-	LogRepeat = time.Minute
+	logRepeat = time.Minute
 )
 
 // LimitedLog is for the lines that other programs can cause, such as by a handshake that fails. It
@@ -49,7 +49,7 @@ func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 	warning := ""
 	if level == slog.LevelWarn {
 		warning = port.ReplaceAllString(fmt.Sprintln(msg, args), "")
-		if at, ok := t.warned[warning]; ok && now.Sub(at) < LogRepeat {
+		if at, ok := t.warned[warning]; ok && now.Sub(at) < logRepeat {
 			t.dropped++
 			return
 		}
@@ -59,7 +59,7 @@ func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 			args = append(args, "and_lines_left_out", t.dropped)
 		}
 		t.since, t.lines, t.dropped = now, 0, 0
-		maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= LogRepeat })
+		maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return now.Sub(at) >= logRepeat })
 	}
 
 	if t.lines == LogLines {
@@ -78,10 +78,10 @@ func (t *LimitedLog) write(level slog.Level, msg string, args ...any) {
 }
 
 // Run logs the number of lines that were left out and that no later line has reported, after each
-// LogRepeat and when ctx ends.
+// logRepeat and when ctx ends.
 func (t *LimitedLog) Run(ctx context.Context) {
 	for more := true; more; {
-		more = wait.Sleep(ctx, LogRepeat)
+		more = wait.Sleep(ctx, logRepeat)
 		t.mu.Lock()
 		if t.dropped > 0 {
 			t.To.Info("left out repeated lines", "and_lines_left_out", t.dropped)

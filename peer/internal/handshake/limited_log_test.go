@@ -32,7 +32,7 @@ func TestRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var buf bytes.Buffer
 		log := LimitedLog{To: slog.New(slog.NewTextHandler(&buf, nil))}
-		for n := range 3 * int(LogRepeat/time.Second) {
+		for n := range 3 * int(logRepeat/time.Second) {
 			for _, host := range []string{"10.0.0.1", "10.0.0.2"} {
 				log.Warn("refused", "from", &net.TCPAddr{IP: net.ParseIP(host), Port: 1 + n},
 					"err", fmt.Errorf("to %s:%d: bad certificate", host, 1+n))
@@ -56,7 +56,7 @@ func TestLimitedLogCountsTheLastBurst(t *testing.T) {
 		for range 5 {
 			log.Warn("refused")
 		}
-		time.Sleep(LogRepeat)
+		time.Sleep(logRepeat)
 		synctest.Wait()
 		assert.T(t, strings.Contains(buf.String(), "and_lines_left_out=4"), buf.String())
 	})

@@ -54,7 +54,6 @@ func TestNodesWhileSecretsChange(t *testing.T) {
 func TestRefusalKeepsItsCause(t *testing.T) {
 	for sent, want := range map[error]bool{
 		fmt.Errorf("in other words: %w", ErrSecrets):      true,
-		fmt.Errorf("%v: from an older node", ErrSecrets):  true,
 		fmt.Errorf("it is of the cluster %q", ErrSecrets): false,
 	} {
 		assert.Equal(t, want, errors.Is(refusalOf(encodeRefusal(sent)), ErrSecrets), sent)

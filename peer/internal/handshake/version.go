@@ -19,41 +19,6 @@ const (
 	NewestVersion = 12 // the version of this release
 )
 
-// VersionDeltas is the first version in which a snapshot comes with the entries that are learned
-// while it is sent.
-const VersionDeltas = 4
-
-// VersionFirstCommit is the first version in which a snapshot names the revision at which its cluster
-// begins. An older node expects a cluster whose first revision is above alpha (the size of the consensus
-// window) to have agreed on a change already.
-const VersionFirstCommit = 5
-
-// VersionRecovery is the first version whose nodes keep the rules of package recovery.
-const VersionRecovery = 6
-
-// VersionFormat is the first version whose nodes know mutations of format 1: see store.Format.
-const VersionFormat = 7
-
-// VersionAwaits is the first version whose nodes announce that their clients wait for reports of what
-// the journals have saved: see proto.Frame. These nodes can also learn a chosen value from their own
-// vote: see consensus.Machine.LearnsByVote.
-const VersionAwaits = 8
-
-// VersionGroups is the first version whose nodes know mutations of format 2, and groups of users.
-const VersionGroups = 9
-
-// VersionRenewals is the first version whose nodes know mutations of format 3, which keeps session
-// renewals out of the history and the journals.
-const VersionRenewals = 10
-
-// VersionIDs is the first version whose nodes know mutations of format 4, which can carry a
-// store.WriteID.
-const VersionIDs = 11
-
-// VersionRest is the first version whose nodes also ask for reports of what the journals have saved when
-// a client has seen the revision of a pulse: see durable.Tracker.NoteSeen.
-const VersionRest = 12
-
 // knownFormats has, for each version from oldestVersion on, the highest format of mutations that its
 // nodes know.
 var knownFormats = map[uint32]int{12: 4}

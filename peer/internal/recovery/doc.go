@@ -43,7 +43,7 @@
 // Nothing detects a copy that does not answer.
 //
 // A disk that returns to an earlier snapshot breaks the second assumption, unless the newest offer has a
-// later report of that journal: then it does not count. See State.HasGoneBack. An empty journal with an
+// later report of that journal: then it does not count. See State.hasGoneBack. An empty journal with an
 // old id breaks it, too. A recovery that needs one says that writes may be missing.
 //
 // Without assumptions 2 to 4, two clusters can serve. But a journal still replaces its tree only by one
@@ -83,8 +83,8 @@
 // a free slot, or a node with another journal replaces a member. So any majority of the journals that
 // the operator has chosen continues the cluster, in whatever order the nodes ended.
 //
-// Safety needs only rules 3 to 5. They also allow the changes of older releases, whose members free
-// their slots and add smaller groups for that. The simulation runs nodes of both kinds.
+// Safety needs only rules 3 to 5. They also allow members to free their slots, and to add smaller groups
+// for that. Journals of earlier releases have such states, so the simulation makes them, too.
 //
 // By rule 2 a recovered cluster can have a member that had no slot: one that was being removed, or was
 // about to replace another one. It gets a SurplusSlot, whose deletion is an ordinary change of the
@@ -189,7 +189,7 @@
 //   - A node with quorum gives up its tree only by an operator's decision. A cluster of one always has
 //     quorum. It stops, and keeps its data, when a cluster of several with quorum lists its member.
 //   - Two nodes are in conflict if neither may follow the other. A journal counts for no recovery with
-//     which it is in conflict. No cluster is founded next to one that serves or could: see Rivals. An
+//     which it is in conflict. No cluster is founded next to one that serves or could: see rivalsOf. An
 //     operator settles a conflict, for one journal at a time.
 //   - A node without a journal also follows a cluster of the same root that most of its seeds serve.
 //
@@ -255,7 +255,7 @@
 // on addresses.
 //
 // A node without quorum delays a connected majority only for a bounded time. None of these rules affects
-// safety, so they also hold next to older releases, which lack them:
+// safety:
 //
 //   - The free processes take turns as the founder, in the order of their journals (turns.go).
 //   - A survivor keeps its tree while it learns new entries, or hears a member that hears a majority. In
@@ -264,8 +264,8 @@
 //     quorum without that node has to agree on it, because a new id inherits no votes.
 //   - The times for which a node waits grow with those of its handshakes (limits.go).
 //
-// There is no such bound next to several nodes up to 1.3.0 that reach only a part of the majority. One of
-// them can keep founding clusters that another gives up, until they are stopped or upgraded.
+// A node of a release before supported.Oldest delays every recovery for as long as it answers: see
+// bootstrap/old_nodes.go. For safety it counts as silent, since the handshake refuses it.
 //
 // Restores and forced quorums have one founder, and wait for it. An operator is present there.
 //

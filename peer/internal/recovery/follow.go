@@ -18,11 +18,11 @@ func (s State) Tip() lineage.Tip {
 // Lists reports whether a journal is in one of the groups.
 func (s State) Lists(journal string) bool { return slices.Contains(Union(s.Groups), journal) }
 
-// IsLone reports whether the cluster has a single journal.
-func (s State) IsLone() bool { return len(Union(s.Groups)) == 1 }
+// isLone reports whether the cluster has a single journal.
+func (s State) isLone() bool { return len(Union(s.Groups)) == 1 }
 
-// HasSeveral reports whether the cluster has more than one journal.
-func (s State) HasSeveral() bool { return len(Union(s.Groups)) > 1 }
+// hasSeveral reports whether the cluster has more than one journal.
+func (s State) hasSeveral() bool { return len(Union(s.Groups)) > 1 }
 
 // Decision is a command of an operator to one node. The zero Decision is none.
 type Decision struct {
@@ -53,9 +53,8 @@ const (
 // Following returns whether the node of r may replace its data by a tree with the state next, and
 // whether its journal has to start over for that.
 //
-// A node of an older release does not report its cluster's ancestry (State.Line), and the oldest
-// releases report no state at all. So the caller has to call Following again when it has fetched the
-// tree.
+// Another node may have the address by the time of the copy. So the caller has to call Following again
+// when it has fetched the tree.
 func (r Reply) Following(next State) Following {
 	own := r.State
 	if own.Root == "" || next.Root == "" {
@@ -132,8 +131,8 @@ func (r Reply) ProvesLoss(cluster State) bool {
 // of r counts it as a member. called says that r has dialed the address of lone to reach one of its
 // members.
 func (r Reply) Claims(lone Reply, called bool) bool {
-	return lone.State.IsLone() && lone.State.Lists(lone.Journal) && !lone.State.Line.Supersedes(r.State.Tip()) &&
-		r.Quorum && r.State.HasSeveral() && (called || r.State.Lists(lone.Journal))
+	return lone.State.isLone() && lone.State.Lists(lone.Journal) && !lone.State.Line.Supersedes(r.State.Tip()) &&
+		r.Quorum && r.State.hasSeveral() && (called || r.State.Lists(lone.Journal))
 }
 
 // ServedByMost returns the id of the cluster that most seeds serve, if that has the same root as
@@ -163,22 +162,22 @@ func ServedByMost(own Reply, replies []Reply) string {
 // several nodes, unless an operator has chosen them.
 func withoutStrays(own Reply, replies []Reply) []Reply {
 	return slices.DeleteFunc(slices.Clone(replies), func(r Reply) bool {
-		return r.ID != own.ID && r.State.IsLone() && !own.HasChosen(r.State) &&
+		return r.ID != own.ID && r.State.isLone() && !own.HasChosen(r.State) &&
 			slices.ContainsFunc(replies, func(q Reply) bool {
-				return q.Quorum && q.State.HasSeveral() && InConflict(q, r) && !r.State.Line.Supersedes(q.State.Tip())
+				return q.Quorum && q.State.hasSeveral() && InConflict(q, r) && !r.State.Line.Supersedes(q.State.Tip())
 			})
 	})
 }
 
-// Rivals returns the nodes of conflicting clusters that keep this node (own) from founding a cluster,
+// rivalsOf returns the nodes of conflicting clusters that keep this node (own) from founding a cluster,
 // since two clusters would then serve. Nodes with quorum come first.
-func Rivals(own Reply, replies []Reply) (rivals []Reply) {
+func rivalsOf(own Reply, replies []Reply) (rivals []Reply) {
 	for _, r := range replies {
 		switch {
 		case r.Problem != nil || !InConflict(own, r):
 		case own.State.Line.Supersedes(r.State.Tip()), own.Decision.Supersede && own.Decision.Overrule && Contests(own, r):
 			// Not a rival: r stops when it meets the cluster that own founds.
-		case r.State.IsLone() && own.State.HasSeveral() && !r.State.Line.IsForcedSince(own.State.Line):
+		case r.State.isLone() && own.State.hasSeveral() && !r.State.Line.IsForcedSince(own.State.Line):
 			// One old or empty disk must not keep a majority from its recovery.
 		case r.Quorum:
 			rivals = slices.Insert(rivals, 0, r)
@@ -195,7 +194,7 @@ func Rivals(own Reply, replies []Reply) (rivals []Reply) {
 func couldRecover(s State, replies []Reply) bool {
 	var journals []string
 	for _, r := range replies {
-		if r.MayFollow(s) && (r.HasTree || !s.HasGoneBack(r.Journal, r.State)) {
+		if r.MayFollow(s) && (r.HasTree || !s.hasGoneBack(r.Journal, r.State)) {
 			journals = append(journals, r.Journal)
 		}
 	}

@@ -19,8 +19,8 @@ type ForcePlan struct {
 	Opponents []Reply  // nodes of other clusters that -supersede will stop
 }
 
-// ErrNoNeedToForce reports that a cluster serves, or can continue by itself.
-var ErrNoNeedToForce = errors.New("there is no need to force a quorum")
+// errNoNeedToForce reports that a cluster serves, or can continue by itself.
+var errNoNeedToForce = errors.New("there is no need to force a quorum")
 
 // PlanForce returns the plan for a forced quorum of the node own and the others that answer. The
 // operator's command shows this plan, and the founder computes it again from the replies that it gets
@@ -45,7 +45,7 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 	if superseded && !p.Overrule {
 		return nil, errors.New("another cluster supersedes this one: only -force-quorum -supersede can reverse that")
 	}
-	if rivals := Rivals(own, replies); len(rivals) > 0 {
+	if rivals := rivalsOf(own, replies); len(rivals) > 0 {
 		return nil, fmt.Errorf("%s belongs to another cluster, %s, and both would serve clients (split brain)", rivals[0].Addr, rivals[0].State.Cluster)
 	}
 
@@ -59,9 +59,9 @@ func PlanForce(own Reply, replies []Reply) (*ForcePlan, error) {
 		return nil, fmt.Errorf("%s has a later cluster, %s: run the command there, or stop that node", p.From.Addr, newest.Cluster)
 	case p.Overrule:
 	case i >= 0:
-		return nil, fmt.Errorf("%w: the cluster has quorum at %s", ErrNoNeedToForce, offers[i].Addr)
+		return nil, fmt.Errorf("%w: the cluster has quorum at %s", errNoNeedToForce, offers[i].Addr)
 	case couldRecover(newest, offers):
-		return nil, fmt.Errorf("%w: a quorum of the journals answers", ErrNoNeedToForce)
+		return nil, fmt.Errorf("%w: a quorum of the journals answers", errNoNeedToForce)
 	}
 
 	p.Lost = Union(newest.Groups)

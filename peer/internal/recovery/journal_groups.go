@@ -27,8 +27,8 @@ import (
 //  6. A recovered cluster has a member for each journal of the groups, also for one that had no
 //     slot. The members delete the slot that the recovery has made for it.
 //
-// Nodes of older releases also leave their slots free, and add smaller groups for that. The steps
-// above complete such a change, since it is as safe as any other.
+// A journal of an earlier release can have free slots, and a smaller group that was added for them. The
+// steps above complete such a change, since it is as safe as any other.
 
 // Status is what a tree says about the members and their journals.
 type Status struct {

@@ -75,7 +75,7 @@ type State struct {
 	MayLack bool
 
 	Durable int64        // Cluster is known to be durable up to this revision; 0: it may never have served
-	Line    lineage.Line // the ancestry of the tree's cluster; older releases report none
+	Line    lineage.Line // the ancestry of the tree's cluster
 	Digest  string       // identifies the files of a restore: the content of ctl.Digest
 	Claimed bool         // the cluster has stopped, because another one lists its only member
 	Written int64        // no client has written after this revision; 0: unknown. See WrittenIn
@@ -110,10 +110,10 @@ func (s State) MayBeFollowedBy(next State) bool {
 	return next.Root == s.Root && next.Cluster == s.Cluster && next.First >= s.First && next.Rev >= s.Rev
 }
 
-// HasGoneBack reports whether a journal that now offers the state old had reported a newer state,
+// hasGoneBack reports whether a journal that now offers the state old had reported a newer state,
 // according to s. Then its disk was rolled back, for example to a snapshot of the machine. An empty
 // journal does not count as rolled back: an operator has given it the id of a lost journal on purpose.
-func (s State) HasGoneBack(journal string, old State) bool {
+func (s State) hasGoneBack(journal string, old State) bool {
 	reported := s.Saved[journal]
 	return reported > 0 && old.Root == s.Root && old.Root != "" &&
 		(old.First < s.First || old.First == s.First && old.Rev < reported)
@@ -136,7 +136,7 @@ type Reply struct {
 
 	SupersededBy lineage.Line // the ancestry of the cluster that has superseded the node's; nil: none
 	// RaiseAbove is the highest known revision of the other side of a split brain, if the node's tree has
-	// not reached it. It is 0 otherwise, and from older releases.
+	// not reached it. It is 0 otherwise.
 	RaiseAbove  int64
 	TreesDiffer bool // the node knows of running nodes in its cluster whose trees differ
 
@@ -193,14 +193,14 @@ func Decide(self string, before, now []Reply) StartStep {
 			"if the disk of one is full or fails, stop that node"})
 	}
 	own.Decision.Follow = "" // an order to follow applies only to a cluster that has quorum
-	if rivals := Rivals(own, now); rivals != nil {
+	if rivals := rivalsOf(own, now); rivals != nil {
 		return WaitFor(Obstacle{Rivals: rivals})
 	}
 	if own.Decision.Force != nil {
 		switch plan, err := PlanForce(own, now); {
 		case err == nil:
 			return plan.found(own, before, now)
-		case !errors.Is(err, ErrNoNeedToForce):
+		case !errors.Is(err, errNoNeedToForce):
 			return WaitFor(Obstacle{What: "a forced quorum: " + err.Error()})
 		}
 	}
@@ -420,7 +420,7 @@ func freeProcesses(replies []Reply) map[string]string {
 // newest state shows.
 func journalsGoneBack(newest State, replies []Reply) (back []Reply) {
 	for _, r := range replies {
-		if !r.HasTree && newest.HasGoneBack(r.Journal, r.State) {
+		if !r.HasTree && newest.hasGoneBack(r.Journal, r.State) {
 			back = append(back, r)
 		}
 	}

@@ -216,11 +216,11 @@ func TestJournalGoneBack(t *testing.T) {
 	assert.Equal(t, []Reply{b}, next.Back)
 
 	old.Rev = 130
-	assert.T(t, !newest.HasGoneBack("B", old))
-	assert.T(t, newest.HasGoneBack("B", State{Root: "c0", Cluster: "c0", First: 50, Rev: 900})) // of the cluster before
+	assert.T(t, !newest.hasGoneBack("B", old))
+	assert.T(t, newest.hasGoneBack("B", State{Root: "c0", Cluster: "c0", First: 50, Rev: 900})) // of the cluster before
 	// it has reported nothing
-	assert.T(t, !newest.HasGoneBack("C", State{Root: "c0", Cluster: "c0"}))
-	assert.T(t, !newest.HasGoneBack("B", State{})) // an empty one replaces it
+	assert.T(t, !newest.hasGoneBack("C", State{Root: "c0", Cluster: "c0"}))
+	assert.T(t, !newest.hasGoneBack("B", State{})) // an empty one replaces it
 }
 
 func TestChoose(t *testing.T) {
@@ -245,7 +245,7 @@ func TestChoose(t *testing.T) {
 		{"most members have ended", fast, b(fast), true, GiveUp},
 		{"the journals have each write", durable, b(durable), false, GiveUp},
 		{"the mode has changed since", durable, b(later), false, AwaitMembers},
-		{"B has the same tree, or an older release", durable, b(State{}), false, GiveUp},
+		{"B has the same tree", durable, b(State{}), false, GiveUp},
 		{"the others have continued", fast, b(next), false, GiveUp},
 		{"B knows more, maybe about the mode", durable, []Witness{{Journal: "B", Ahead: true}}, false, KeepTree},
 		{"another cluster", durable, b(State{Root: "x0", Cluster: "c1", First: 900, Fast: true}), false, GiveUp},

@@ -246,19 +246,18 @@ func (w *simWorld) linkedMembers(n *simNode) (linked []*simNode) {
 
 // knowsQuorum reports whether n has quorum, or hears a member that has.
 func (w *simWorld) knowsQuorum(n *simNode) bool {
-	asksOthers := n.tree.of != nil && !n.host.released
-	return w.quorum(n) || (asksOthers && slices.ContainsFunc(w.linkedMembers(n), w.quorum))
+	return w.quorum(n) || (n.tree.of != nil && slices.ContainsFunc(w.linkedMembers(n), w.quorum))
 }
 
 // nominatorFor returns the member with quorum that n's writes reach, or else n. A member without
 // quorum forwards its own writes, and those of followers.
 func (w *simWorld) nominatorFor(n *simNode) *simNode {
-	if n.host.released || w.hears(n, n.members()) {
+	if w.hears(n, n.members()) {
 		return n
 	}
 	targets := w.linkedMembers(n)
 	for _, m := range targets {
-		if !m.host.released && !slices.Contains(n.members(), n.id) {
+		if !slices.Contains(n.members(), n.id) {
 			targets = append(targets, w.linkedMembers(m)...)
 		}
 	}

@@ -89,7 +89,7 @@ func (w *simWorld) breakSomething() {
 	}
 }
 
-// stop ends a node in good order. One of an older release leaves its slot free if it may.
+// stop ends a node in good order. It leaves its slot free if it may: see freesSlots.
 func (w *simWorld) stop(h *simHost) {
 	if n := h.node; n != nil && n.tree.of != nil && n.tree.of.hasBegun() && w.freesSlots(n) {
 		w.release(n, n.id)

@@ -120,8 +120,8 @@ func withChecks(v store.View, steps []store.Step) []store.Step {
 
 func isSurplus(slot registry.Slot) bool { return recovery.IsSurplusSlot(slot.Path) }
 
-// removeSilent gives the slot of a member that has been silent for long to a spare. A node of an
-// older release frees the slot instead, and so does every node while recovery is off.
+// removeSilent gives the slot of a member that has been silent for long to a spare. Some nodes
+// free the slot instead: see freesSlots.
 func (w *simWorld) removeSilent(n *simNode) {
 	for _, slot := range n.tree.now().about.slots {
 		m := w.nodes[slot.ID]
@@ -137,7 +137,8 @@ func (w *simWorld) removeSilent(n *simNode) {
 	}
 }
 
-// freesSlots reports whether a node lets the members shrink when one stops or is silent.
+// freesSlots reports whether a node lets the members shrink when one stops or is silent. All do while
+// recovery is off. The olderHosts always do, and so make the states that old journals can have.
 func (w *simWorld) freesSlots(n *simNode) bool {
 	return n.host.place < w.olderHosts || !recovery.IsOn(n.tree.view())
 }

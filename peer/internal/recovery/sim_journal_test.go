@@ -21,7 +21,6 @@ type simHost struct {
 	keeps    bool     // the journal's process is running
 	gone     bool     // for good
 	slow     bool     // its node copies nothing from others
-	released bool     // it runs 1.3.0 or older: its node takes no turn, and does nothing without a quorum of its own
 }
 
 func (h *simHost) addr() string { return h.address }

@@ -6,8 +6,8 @@ import (
 )
 
 // Runs in which the faults last. A majority of the members reaches each other, with a steady delay
-// and jitter. The other hosts are dead or have broken links, and some run release 1.3.0. After each
-// power cut or restart, every host of the majority has to acknowledge a durable write.
+// and jitter. The other hosts are dead or have broken links. After each power cut or restart, every
+// host of the majority has to acknowledge a durable write.
 
 const (
 	simMaxDelay  = 500    // of a message, with its jitter
@@ -61,14 +61,11 @@ func (w *simWorld) breakForGood() (connected []*simHost) {
 	hosts := w.shuffledHosts()
 	size := len(hosts)/2 + 1 + w.rnd.IntN(2)*w.rnd.IntN((len(hosts)-1)/2)
 	for i, h := range hosts[size:] {
-		switch w.rnd.IntN(5) {
-		case 0:
+		if w.rnd.IntN(5) == 0 {
 			w.kill(h)
 			h.gone = true
-		case 1:
-			h.released = true
 		}
-		w.note("%s is not in the majority; gone: %v, release 1.3.0: %v", h.addr(), h.gone, h.released)
+		w.note("%s is not in the majority; gone: %v", h.addr(), h.gone)
 
 		for _, other := range hosts[:size+i] {
 			switch kind := w.rnd.IntN(10); {

@@ -111,7 +111,7 @@ func (w *simWorld) live(n *simNode) {
 		before := n.tree
 		w.catchUp(n)
 		w.announce(n)
-		if learned := n.tree != before; w.knowsQuorum(n) || (learned && !n.host.released) {
+		if w.knowsQuorum(n) || n.tree != before {
 			n.heard = w.Now
 		}
 		switch {
@@ -380,7 +380,7 @@ func (w *simWorld) decide(n *simNode, round []recovery.Reply) {
 	}
 
 	for i := range n.round {
-		if own := &n.round[i]; own.ID == n.id && !n.host.released {
+		if own := &n.round[i]; own.ID == n.id {
 			own.Turns, own.Failed = n.turns.Turns(time.UnixMilli(int64(w.Now)), n.round, w.limits()), n.founded
 		}
 	}

@@ -287,8 +287,7 @@ func scriptNoRecord(w *simWorld, h []*simHost) {
 	w.wait()
 }
 
-// scriptLeave: c and then b end in good order, as nodes of an older release do. They restart apart
-// from a.
+// scriptLeave: c and then b end in good order, and free their slots. They restart apart from a.
 func scriptLeave(w *simWorld, h []*simHost) {
 	a, b, c := h[0], h[1], h[2]
 	w.off(h[3])
@@ -324,7 +323,7 @@ func scriptSiblings(w *simWorld, h []*simHost) {
 	w.off(b, d)
 	w.apart(d)
 	w.on(b)
-	if w.reply(a.node, b.node).Quorum { // an older release joins at once, although it knows more
+	if w.reply(a.node, b.node).Quorum { // b does not wait, although it knows more
 		w.attach(b.node, []string{a.addr()})
 	}
 	last := w.writes

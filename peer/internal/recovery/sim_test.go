@@ -36,7 +36,7 @@ type simPlan struct {
 	mode          string     // of writes, at first: a value of ctl.Durable; "": there is no such file
 	modeTime      int        // after about so many writes a person changes the mode; 0: never
 	seedsOnly     int        // so many hosts are seeds; 0: all
-	olderHosts    int        // so many hosts run a release whose nodes free the slots of stopped and silent members
+	olderHosts    int        // so many hosts free the slots of stopped and silent members, as old journals show it
 	lasting       bool       // see runLasting
 	delay, jitter int        // of each message between two hosts
 	simBugs
@@ -278,7 +278,6 @@ func newSimWorld(seed uint64, p simPlan) *simWorld {
 	var set recovery.JournalGroup
 	for i := range p.hosts {
 		h := &simHost{place: i, address: fmt.Sprint("host", i), journal: string(rune('A' + i)), keeps: true}
-		h.released = i < p.olderHosts
 		w.hosts = append(w.hosts, h)
 		if p.seedsOnly == 0 || i < p.seedsOnly {
 			w.listed = append(w.listed, h.address)

@@ -64,5 +64,5 @@ type Shortage struct {
 	Group   JournalGroup
 	Missing []string
 	Running []string // the journals of nodes that still have a tree
-	Back    []string // journals that were rolled back: see State.HasGoneBack
+	Back    []string // journals that were rolled back: see State.hasGoneBack
 }

@@ -82,7 +82,7 @@ func TestSupersededClusterNeedsALaterDeclaration(t *testing.T) {
 	winner := servesAt("C", f)
 	winner.Decision.Supersede = true
 	_, err = PlanForce(winner, []Reply{winner, b})
-	assert.T(t, errors.Is(err, ErrNoNeedToForce), err)
+	assert.T(t, errors.Is(err, errNoNeedToForce), err)
 }
 
 func TestWrittenIn(t *testing.T) {

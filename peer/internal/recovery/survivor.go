@@ -11,7 +11,7 @@ package recovery
 type Witness struct {
 	Journal string // the id of the witness's journal; "": none
 	// State is the state that the witness offers. It is zero if the witness has or is copying the
-	// survivor's tree, or runs an older release.
+	// survivor's tree.
 	State State
 	// Ahead says that the witness has the survivor's tree, and has applied entries that the survivor is
 	// about to learn.

@@ -60,9 +60,9 @@ func SurplusSlot(journal string) string { return surplusSlots + journal }
 // IsSurplusSlot reports whether SurplusSlot has made a path.
 func IsSurplusSlot(path string) bool { return strings.HasPrefix(path, surplusSlots) }
 
-// FoundingOf returns the founding record in a tree, which may be that of an earlier cluster. ok is
+// foundingOf returns the founding record in a tree, which may be that of an earlier cluster. ok is
 // false if there is none.
-func FoundingOf(v store.View) (record ctl.Founding, ok bool) {
+func foundingOf(v store.View) (record ctl.Founding, ok bool) {
 	begun, _ := v.Get(ctl.Begun)
 	return ctl.ParseBegun(begun)
 }
@@ -70,7 +70,7 @@ func FoundingOf(v store.View) (record ctl.Founding, ok bool) {
 // FoundingAt returns the founding record that the cluster of a tree writes to enter a phase.
 func FoundingAt(v store.View, phase ctl.Phase) ctl.Founding {
 	id, first := v.Get(ctl.ID) // the revision with which the cluster began
-	record, _ := FoundingOf(v)
+	record, _ := foundingOf(v)
 	if record.Cluster != string(id) {
 		record = ctl.Founding{Root: cmp.Or(record.Root, string(id)), Cluster: string(id), First: first}
 	}
@@ -84,7 +84,7 @@ func StateOf(v store.View) State {
 	id := ClusterOf(v)
 	s := State{Root: id, Cluster: id, Rev: v.Rev(), Fast: isFast(v)}
 	s.Groups, _ = GroupsOf(v)
-	if record, ok := FoundingOf(v); ok {
+	if record, ok := foundingOf(v); ok {
 		s.Root, s.Cluster, s.First = record.Root, record.Cluster, record.First
 	}
 	digest, _ := v.Get(ctl.Digest)
@@ -130,7 +130,7 @@ func ClaimOn(v store.View) (c ctl.Claim, ok bool) {
 // late report can replace a newer one.
 func isFast(v store.View) bool {
 	mode, rev := v.Get(ctl.Durable)
-	record, _ := FoundingOf(v)
+	record, _ := foundingOf(v)
 	isOnDisk := Durable(v) >= rev || IsOn(v) && rev < record.First
 	return string(bytes.TrimSpace(mode)) != ctl.DurableOn || IsRecorded(v) && !isOnDisk
 }
@@ -162,13 +162,13 @@ func HasAllLocks(v store.View) bool {
 // hasReached reports whether a cluster has reached a phase. There are no phases while recovery is
 // off.
 func hasReached(v store.View, phase ctl.Phase) bool {
-	record, _ := FoundingOf(v)
+	record, _ := foundingOf(v)
 	return !IsOn(v) || lineage.HasReached(ClusterOf(v), record, phase)
 }
 
-// MayServe reports whether a cluster may enter ctl.PhaseServing: a majority of each group has the
+// mayServe reports whether a cluster may enter ctl.PhaseServing: a majority of each group has the
 // founding record on disk.
-func MayServe(v store.View) bool {
+func mayServe(v store.View) bool {
 	_, rev := v.Get(ctl.Begun)
 	return IsRecorded(v) && Durable(v) >= rev
 }
@@ -267,7 +267,7 @@ func StatusOf(v store.View) Status {
 		OnDisk:        durableIn(v, groups[:1]) >= rev,
 		TreeDurable:   durableIn(v, groups) >= max(first, 1),
 		Recorded:      IsRecorded(v),
-		RecordDurable: MayServe(v),
+		RecordDurable: mayServe(v),
 		Serving:       IsServing(v),
 		Grants:        MayGrant(v),
 	}

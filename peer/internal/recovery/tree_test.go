@@ -76,9 +76,9 @@ func TestIsServing(t *testing.T) {
 	begun := "ID0 ID2 1"
 	files := []string{ctl.ID, "ID2", ctl.Journals, "A", ctl.Begun, begun}
 	marked := treeOf(t, append(files, ctl.Saved+"/A", "2 ID2")...)
-	assert.T(t, IsRecorded(marked) && !MayServe(marked) && !IsServing(marked))
+	assert.T(t, IsRecorded(marked) && !mayServe(marked) && !IsServing(marked))
 	saved := treeOf(t, append(files, ctl.Saved+"/A", "3 ID2")...)
-	assert.T(t, MayServe(saved) && !IsServing(saved))
+	assert.T(t, mayServe(saved) && !IsServing(saved))
 	serving := treeOf(t, append(files, ctl.Begun, begun+" serving")...)
 	assert.T(t, IsServing(serving) && IsRecorded(serving))
 	assert.Equal(t, int64(1), StateOf(serving).First)

@@ -42,8 +42,6 @@ func awaitedFounder(own Reply, members JournalGroup, free map[string]string, rep
 type TurnTimer struct {
 	start    time.Time // when the timer last started; zero after a reset
 	journals int       // the most journals of nodes without a tree in any round since the last reset
-
-	hadMajority bool // enough nodes have answered for a recovery in some round since the last reset
 }
 
 // Turns returns for how many periods of limits.Turn the timer has run. It first starts the timer over if
@@ -57,18 +55,8 @@ func (t *TurnTimer) Turns(now time.Time, round []Reply, limits Limits) int {
 
 // NoteStep records the step that the node has chosen after a round. It resets the timer if the node has
 // no majority.
-//
-// The timer keeps running if the node had a majority, and some of those nodes now have a tree. A founder
-// up to release 1.3.0 retries at once, and each attempt takes a member from the majority. If that reset
-// the timer, no other node's turn would come. The price is that several turns can pass during a founding
-// that fails, so that several nodes then found clusters at once.
 func (t *TurnTimer) NoteStep(next StartStep) {
-	lacks := next.Obstacle.Lacks
-	awaitsTrees := lacks != nil && len(lacks.Running) > 0
-	switch {
-	case next.HasMajority():
-		t.hadMajority = true
-	case !t.hadMajority || !awaitsTrees:
+	if !next.HasMajority() {
 		*t = TurnTimer{}
 	}
 }

@@ -40,12 +40,5 @@ func TestTurnTimer(t *testing.T) {
 	assert.Equal(t, 1, turnsAt(5, 2))
 	assert.Equal(t, 2, turnsAt(6, 3)) // a node that comes and goes delays the others once
 	timer.NoteStep(WaitFor(Obstacle{Lacks: &Shortage{Running: []string{"B"}}}))
-	assert.Equal(t, 3, turnsAt(7, 3)) // a node with a tree does not reset the timer
-	timer.NoteStep(WaitFor(Obstacle{Lacks: new(Shortage)}))
-	assert.Equal(t, 0, turnsAt(8, 2))
-
-	timer = TurnTimer{}
-	timer.Turns(time.Unix(9, 0), round, Limits{Turn: time.Second})
-	timer.NoteStep(WaitFor(Obstacle{Lacks: &Shortage{Running: []string{"B"}}}))
-	assert.Equal(t, 0, turnsAt(20, 3)) // the time before the first majority does not count
+	assert.Equal(t, 0, turnsAt(8, 3)) // the time without a majority does not count
 }

@@ -62,42 +62,42 @@ func TestUnsaved(t *testing.T) {
 }
 
 func TestAges(t *testing.T) {
-	var a Ages
-	assert.Equal(t, time.Duration(0), a.SinceAfter(0, 5))
+	var a revisionAges
+	assert.Equal(t, time.Duration(0), a.sinceAfter(0, 5))
 	for i := range 10 {
-		a.Add(int64(100+10*i), time.Duration(i)*time.Second)
-		a.Add(int64(100+10*i), time.Duration(i)*time.Second+1) // idle
+		a.add(int64(100+10*i), time.Duration(i)*time.Second)
+		a.add(int64(100+10*i), time.Duration(i)*time.Second+1) // idle
 	}
 	now := 10 * time.Second
 	for rev, want := range map[int64]time.Duration{190: 0, 500: 0, 189: 1, 180: 1, 179: 2, 100: 9, 99: 10, 3: 10} {
-		assert.Equal(t, want*time.Second, a.SinceAfter(rev, now), rev)
+		assert.Equal(t, want*time.Second, a.sinceAfter(rev, now), rev)
 	}
 }
 
 // A day of moments fits into the limit, and their ages are at most a few percent wrong.
 func TestAgesOfADay(t *testing.T) {
 	testenv.SkipIfRace(t)
-	var a Ages
+	var a revisionAges
 	const day = 86_400
 	for i := range int64(day) {
-		a.Add(i, time.Duration(i)*time.Second)
+		a.add(i, time.Duration(i)*time.Second)
 		assert.T(t, len(a.moments) <= maxMoments)
 	}
 	for _, age := range []int64{1, 30, 100, 600, 3600, 40_000} {
-		got := a.SinceAfter(day-age-1, day*time.Second).Seconds()
+		got := a.sinceAfter(day-age-1, day*time.Second).Seconds()
 		assert.T(t, got <= float64(age) && got >= 0.9*float64(age)-1, age, got)
 	}
 }
 
 func TestDescribe(t *testing.T) {
 	behind := func(rev int64) time.Duration { return time.Duration(100-rev) * time.Second }
-	off := Describe(storeOf(t, ctl.ID, "C1").View(), behind)
+	off := describeStatus(storeOf(t, ctl.ID, "C1").View(), behind)
 	assert.Equal(t, &proto.RecoveryStatus{}, off)
 
 	lacking := storeOf(t, ctl.NodeFile("M", ctl.Addr), "a:1", ctl.NodeFile("N", ctl.Addr), "b:1")
-	assert.Equal(t, []string(nil), Describe(lacking.View(), behind).Without) // as in a cluster without journals
+	assert.Equal(t, []string(nil), describeStatus(lacking.View(), behind).Without) // as in a cluster without journals
 	setFiles(t, lacking, ctl.NodeFile("N", ctl.Journal), "B")
-	assert.Equal(t, []string{"a:1"}, Describe(lacking.View(), behind).Without)
+	assert.Equal(t, []string{"a:1"}, describeStatus(lacking.View(), behind).Without)
 
 	st := storeOf(t, ctl.ID, "C1", ctl.Journals, "A B C", ctl.Begun, "C1 C1 1", ctl.NodeFile("N", ctl.Journal), "B",
 		ctl.NodeFile("N", ctl.Addr), "b:8046",
@@ -113,20 +113,20 @@ func TestDescribe(t *testing.T) {
 				{ID: "B", Addr: "b:8046", Rev: 30, BehindMS: 70_000},
 				{ID: "C", BehindMS: 100_000},
 			},
-		}, Describe(st.View(), behind))
+		}, describeStatus(st.View(), behind))
 
 	setFiles(t, st, ctl.ID, "C2", ctl.Saved+"/C", "90 C2")
-	closed := Describe(st.View(), behind).Closed
+	closed := describeStatus(st.View(), behind).Closed
 	assert.Equal(t,
 		"the recovered cluster waits until a majority of the journals has it on disk; missing: A, b:8046 B; if this takes long, look at their logs",
 		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90", ctl.Saved+"/A", "99 C2")
-	closed = Describe(st.View(), behind).Closed // the founding record has to be on disk, too
+	closed = describeStatus(st.View(), behind).Closed // the founding record has to be on disk, too
 	assert.Equal(t,
 		"the recovered cluster waits until a majority of the journals has it on disk; missing: b:8046 B; if this takes long, look at their logs",
 		closed)
 	setFiles(t, st, ctl.Begun, "C1 C2 90 serving")
-	assert.Equal(t, "", Describe(st.View(), behind).Closed)
+	assert.Equal(t, "", describeStatus(st.View(), behind).Closed)
 }
 
 func TestDescribeRecovery(t *testing.T) {
@@ -262,7 +262,7 @@ func TestDescribeBackups(t *testing.T) {
 	st := storeOf(t, ctl.Backups+"/a", "7", ctl.Backups+"/far/b", "9", ctl.Backups+"/note", "hello")
 	behind := func(rev int64) time.Duration { return time.Duration(10-rev) * time.Second }
 	assert.Equal(t, []proto.BackupStatus{{Name: "a", Rev: 7, BehindMS: 3000}, {Name: "far/b", Rev: 9, BehindMS: 1000}},
-		Describe(st.View(), behind).Backups)
+		describeStatus(st.View(), behind).Backups)
 }
 
 func TestRestartKeepsAgeOfReports(t *testing.T) {
@@ -281,7 +281,7 @@ func TestRestartKeepsAgeOfReports(t *testing.T) {
 		assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: at, Mutation: m}}, at, nil))
 
 		now = now.Add(90 * time.Second)
-		r.ages.Add(at, 0)
+		r.ages.add(at, 0)
 		assert.Equal(t, want, r.Status().Backups[0].BehindMS)
 		assert.Equal(t, want, r.Status().Journals[0].BehindMS)
 	}

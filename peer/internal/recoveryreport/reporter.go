@@ -32,7 +32,7 @@ type Reporter struct {
 	Wall    origin.Clock             // the time of the cluster
 	Log     *slog.Logger
 
-	ages     Ages
+	ages     revisionAges
 	hasSaved atomic.Bool // the journal has reported that it has saved this node's registration
 	logged   logged
 }
@@ -43,8 +43,8 @@ func (r *Reporter) Status() *proto.RecoveryStatus {
 	now := time.Duration(r.Now())
 	v := r.Store.View()
 	written := lastWrite(v)
-	s := Describe(v, func(rev int64) time.Duration {
-		age := r.ages.SinceAfter(rev, now)
+	s := describeStatus(v, func(rev int64) time.Duration {
+		age := r.ages.sinceAfter(rev, now)
 		if rev >= written && age <= maxIdleLag {
 			return 0
 		}
@@ -106,7 +106,7 @@ const (
 // Run observes the revisions of the tree, and logs what an operator should know, until ctx ends.
 func (r *Reporter) Run(ctx context.Context) {
 	for more := true; more; more = wait.Tick(ctx, sampleEvery) {
-		r.ages.Add(r.Store.View().Rev(), time.Duration(r.Now()))
+		r.ages.add(r.Store.View().Rev(), time.Duration(r.Now()))
 		r.logged.logChanges(r.Log, r.Status())
 	}
 }
@@ -128,7 +128,7 @@ func (t *logged) logChanges(log *slog.Logger, s *proto.RecoveryStatus) {
 	}
 	t.warned = t.closed != "" && s.Closed != ""
 	if s.Last != nil && s.Closed == "" && (t.closed != "" || !t.begun && time.Since(s.Last.At) < recent) {
-		LogRecovered(log, s.Last)
+		logRecovered(log, s.Last)
 	}
 
 	switch {
@@ -165,12 +165,12 @@ func (t *logged) logBehind(log *slog.Logger, s *proto.RecoveryStatus) {
 	t.behind = behind
 }
 
-// maxMoments limits how many samples of revision and time Ages keeps. One is added each second.
+// maxMoments limits how many samples of revision and time revisionAges keeps. One is added each second.
 const maxMoments = 512
 
-// Ages remembers when a node had which revision. The zero Ages is ready. Its methods may be called
-// from any goroutine.
-type Ages struct {
+// revisionAges remembers when a node had which revision. The zero value is ready. Its methods may be
+// called from any goroutine.
+type revisionAges struct {
 	mu      sync.Mutex
 	moments []moment // ascending by both revision and time
 }
@@ -180,8 +180,8 @@ type moment struct {
 	at  time.Duration
 }
 
-// Add remembers that rev is the latest revision at this time. Times and revisions must not fall.
-func (a *Ages) Add(rev int64, now time.Duration) {
+// add remembers that rev is the latest revision at this time. Times and revisions must not fall.
+func (a *revisionAges) add(rev int64, now time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if n := len(a.moments); n > 0 && a.moments[n-1].rev == rev {
@@ -195,7 +195,7 @@ func (a *Ages) Add(rev int64, now time.Duration) {
 
 // thinOut removes the sample whose loss costs the least precision: the one whose neighbours are closest
 // to each other, relative to its age.
-func (a *Ages) thinOut(now time.Duration) {
+func (a *revisionAges) thinOut(now time.Duration) {
 	least, at := math.Inf(1), 1
 	for i := 1; i < len(a.moments)-1; i++ {
 		gap := float64(a.moments[i+1].at-a.moments[i-1].at) / float64(now-a.moments[i].at)
@@ -207,15 +207,15 @@ func (a *Ages) thinOut(now time.Duration) {
 }
 
 // beginsBefore reports whether the node has seen a revision below rev.
-func (a *Ages) beginsBefore(rev int64) bool {
+func (a *revisionAges) beginsBefore(rev int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.moments) > 0 && a.moments[0].rev < rev
 }
 
-// SinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none.
+// sinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none.
 // Revisions from before the first call of Add count from that call.
-func (a *Ages) SinceAfter(rev int64, now time.Duration) time.Duration {
+func (a *revisionAges) sinceAfter(rev int64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	i := slices.IndexFunc(a.moments, func(m moment) bool { return m.rev > rev })

@@ -12,17 +12,16 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// Describe returns the state of recovery as a tree shows it. behind returns the age of the oldest
+// describeStatus returns the state of recovery as a tree shows it. behind returns the age of the oldest
 // change above a revision.
-func Describe(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
-	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind), Losses: ReadLosses(v)}
+func describeStatus(v store.View, behind func(rev int64) time.Duration) *proto.RecoveryStatus {
+	s := &proto.RecoveryStatus{Last: ReadRecovered(v), Backups: describeBackups(v, behind), Losses: readLosses(v)}
 	if len(ReadLatestLosses(v)) > 0 {
 		s.Last.Complete = false // a backup reports lost writes; ctl.Last shows that a moment later
 	}
@@ -64,7 +63,7 @@ var backupFiles = store.MustCompileGlob(ctl.Backups + "/**")
 // maxBackups limits the reports that are read. Further ones are not shown.
 const maxBackups = 64
 
-// describeBackups returns the state of the backups that report. behind is as for Describe.
+// describeBackups returns the state of the backups that report. behind is as for describeStatus.
 func describeBackups(v store.View, behind func(rev int64) time.Duration) (backups []proto.BackupStatus) {
 	v.Walk(backupFiles, func(path string, value []byte, _ int64) bool {
 		if rev, err := strconv.ParseInt(string(value), 10, 64); err == nil {
@@ -82,8 +81,8 @@ func describeBackups(v store.View, behind func(rev int64) time.Duration) (backup
 // maxLossBytes is more than the report of a loss needs. A longer one is ignored.
 const maxLossBytes = 16 << 10
 
-// ReadLosses returns the lost writes that backups report.
-func ReadLosses(v store.View) (losses []proto.Loss) {
+// readLosses returns the lost writes that backups report.
+func readLosses(v store.View) (losses []proto.Loss) {
 	v.Walk(backupFiles, func(path string, value []byte, _ int64) bool {
 		var loss proto.Loss
 		backup, ok := strings.CutSuffix(path, ctl.LossSuffix)
@@ -100,7 +99,7 @@ func ReadLosses(v store.View) (losses []proto.Loss) {
 // recovered tree already had is about an earlier recovery.
 func ReadLatestLosses(v store.View) []proto.Loss {
 	last := ReadRecovered(v)
-	return slices.DeleteFunc(ReadLosses(v), func(loss proto.Loss) bool {
+	return slices.DeleteFunc(readLosses(v), func(loss proto.Loss) bool {
 		_, reported := v.Get(loss.Backup + ctl.LossSuffix)
 		return last == nil || reported <= last.Rev
 	})
@@ -155,10 +154,10 @@ func ReasonClosed(v store.View) string {
 	}
 
 	if len(missing) == 0 {
-		return "the members of the " + health.RecoveredCluster + " are about to serve clients"
+		return "the members of the recovered cluster are about to serve clients"
 	}
-	return fmt.Sprintf("the "+health.RecoveredCluster+
-		" waits until a majority of the journals has it on disk; missing: %s; if this takes long, look at their logs",
+	return fmt.Sprintf("the recovered cluster waits until a majority of the journals has it on disk; "+
+		"missing: %s; if this takes long, look at their logs",
 		strings.Join(missing, ", "))
 }
 
@@ -238,8 +237,8 @@ func ReadRecovered(v store.View) *proto.Recovered {
 	return r
 }
 
-// LogRecovered logs a recovery.
-func LogRecovered(log *slog.Logger, r *proto.Recovered) {
+// logRecovered logs a recovery.
+func logRecovered(log *slog.Logger, r *proto.Recovered) {
 	var sources []string
 	for _, s := range r.Sources {
 		sources = append(sources, s.Addr)

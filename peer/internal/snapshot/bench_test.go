@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -65,7 +64,7 @@ func copyOnce(b *testing.B, st *store.Store, build Builder) {
 		nothing := func(after int64) (*proto.Learned, error) {
 			return &proto.Learned{Applied: after, Configs: encodeConfigs(configs)}, nil
 		}
-		_ = Send(sender, handshake.VersionDeltas, Moment{View: st.View(), Configs: configs}, nothing,
+		_ = Send(sender, Moment{View: st.View(), Configs: configs}, nothing,
 			NewCopies(func() int64 { return 1 }))
 	}()
 

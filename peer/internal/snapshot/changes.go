@@ -128,12 +128,7 @@ func (t *Tree) IsWhole() bool { return t.missed == nil }
 
 // WhyWhole returns why the sender has sent all files, though the request asked only for the changes
 // since an earlier tree.
-func (t *Tree) WhyWhole() string {
-	if t.whyWhole == "" {
-		return "the sender is of an older release"
-	}
-	return fmt.Sprintf("%.300s", t.whyWhole)
-}
+func (t *Tree) WhyWhole() string { return fmt.Sprintf("%.300s", t.whyWhole) }
 
 // Undoes reports whether Replay has to remove revisions from base that a recovery has dropped.
 func (t *Tree) Undoes(base *store.Store) bool {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -89,7 +88,7 @@ func fetchWith(sender, base *store.Store, meanwhile func()) (got transfer) {
 		nothing := func(after int64) (*proto.Learned, error) {
 			return &proto.Learned{Applied: after, Configs: encodeConfigs(m.Configs)}, nil
 		}
-		_ = Send(conn, handshake.NewestVersion, m, nothing, NewCopies(func() int64 { return 1 }))
+		_ = Send(conn, m, nothing, NewCopies(func() int64 { return 1 }))
 	})
 
 	in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), hasBase: true, stall: time.NewTimer(time.Hour)}
@@ -194,10 +193,10 @@ func TestBaseWithDroppedRevisions(t *testing.T) {
 			assert.Equal(t, nil, got.err)
 			assert.Equal(t, "", got.whyWhole)
 
-			older, m := baseOf(base), Moment{View: sender.View()}
-			older.Earliest = 0
-			m.StartFrom(sender, older)
-			assert.T(t, m.IsWhole(), "a node of an older release cannot go back")
+			fixed, m := baseOf(base), Moment{View: sender.View()}
+			fixed.Earliest = 0
+			m.StartFrom(sender, fixed)
+			assert.T(t, m.IsWhole(), "want all files for a base that cannot go back")
 		})
 	}
 }

@@ -41,7 +41,7 @@ func Fetch(
 	mine.Snapshot, mine.Base = true, baseOf(base)
 	var s *State
 	err := fetchFrom(ctx, addr, me, mine, func(in *fetch, hello *proto.Hello) error {
-		st, err := in.receive(above, hasDeltas(handshake.Version(hello)), func(t *Tree) (*store.Store, error) {
+		st, err := in.receive(above, true, func(t *Tree) (*store.Store, error) {
 			t.Sender = hello.Id
 			return build(t)
 		})
@@ -54,7 +54,7 @@ func Fetch(
 			Consensus:     in.delta.state,
 			From:          addr,
 			Sender:        hello.Id,
-			FirstCommit:   FirstCommit(handshake.Version(hello), in.firstCommit, me.Alpha),
+			FirstCommit:   in.firstCommit,
 			Bytes:         in.bytes,
 			SecretChanges: hello.SecretChanges,
 		}
@@ -111,13 +111,13 @@ type fetch struct {
 	failed     error      // why the files ended too soon
 }
 
-// receive builds a store from the files. If tells is set, the sender also sends the log entries that it
-// learns meanwhile, and receive applies them.
-func (in *fetch) receive(above int64, tells bool, build Builder) (*store.Store, error) {
+// receive builds a store from the files. If withDeltas is set, it also applies the log entries that the
+// sender learns meanwhile. A recovery takes the tree without them.
+func (in *fetch) receive(above int64, withDeltas bool, build Builder) (*store.Store, error) {
 	if err := in.receiveHead(above); err != nil {
 		return nil, err
 	}
-	if tells {
+	if withDeltas {
 		return in.buildWithDeltas(build)
 	}
 	in.onComplete = func() { in.conn.Close() }
@@ -328,11 +328,8 @@ const (
 
 // lagOf returns how long the latest frame was on its way, compared with the first frame of the snapshot.
 // sinceFirst is the time since the first frame came, and sent is the sender's time between the first and
-// the latest frame, in milliseconds. An older sender sends 0, and lagOf returns 0.
+// the latest frame, in milliseconds.
 func lagOf(sinceFirst time.Duration, sent int64) time.Duration {
-	if sent == 0 {
-		return 0
-	}
 	return sinceFirst - time.Duration(sent)*time.Millisecond
 }
 

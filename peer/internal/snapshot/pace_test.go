@@ -11,7 +11,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -74,7 +73,7 @@ func TestPacedCopy(t *testing.T) {
 	}
 
 	sizes := func(st *store.Store) string { return fmt.Sprint(st.View().Totals()) }
-	copyTime := func(version uint32, urgent func() bool) (took time.Duration) {
+	copyTime := func(urgent func() bool) (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
 			here, there := net.Pipe()
 			configs := []consensus.Membership{{From: 1, Members: []string{"a"}}}
@@ -88,13 +87,13 @@ func TestPacedCopy(t *testing.T) {
 			sending.Go(func() {
 				sender := proto.NewConn(there, proto.ConnConfig{})
 				defer sender.Close()
-				_ = Send(sender, version, Moment{View: st.View(), Configs: configs, Urgent: urgent}, learned,
+				_ = Send(sender, Moment{View: st.View(), Configs: configs, Urgent: urgent}, learned,
 					NewCopies(func() int64 { return 1 }))
 			})
 
 			in := fetch{conn: proto.NewConn(here, proto.ConnConfig{}), stall: time.NewTimer(time.Hour)}
 			defer in.conn.Close()
-			got, err := in.receive(0, version >= handshake.VersionDeltas, func(tree *Tree) (*store.Store, error) {
+			got, err := in.receive(0, true, func(tree *Tree) (*store.Store, error) {
 				return store.Restore(store.Config{}, tree.Applied, tree.Rev, tree.Files())
 			})
 			assert.Equal(t, nil, err)
@@ -105,8 +104,6 @@ func TestPacedCopy(t *testing.T) {
 	}
 
 	calm, urgent := func() bool { return false }, func() bool { return true }
-	assert.Equal(t, time.Second, copyTime(handshake.VersionDeltas, calm))
-	assert.Equal(t, time.Duration(0), copyTime(handshake.VersionDeltas, urgent))
-	assert.Equal(t, time.Duration(0), copyTime(handshake.VersionDeltas-1, calm),
-		"without deltas the log has to cover the copy")
+	assert.Equal(t, time.Second, copyTime(calm))
+	assert.Equal(t, time.Duration(0), copyTime(urgent))
 }

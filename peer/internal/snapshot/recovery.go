@@ -41,5 +41,5 @@ func SendOffered(conn *proto.Conn, st *store.Store, base *proto.Base, copies *Co
 	}
 	m := Moment{View: st.View(), Configs: configs, Offered: true}
 	m.StartFrom(st, base)
-	return Send(conn, handshake.VersionRecovery, m, nothing, copies)
+	return Send(conn, m, nothing, copies)
 }

@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"errors"
-	"io"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,14 +28,14 @@ func NewCopies(now func() int64) *Copies {
 // Begin returns these errors.
 var (
 	ErrTooMany     = errors.New("too many snapshots are being sent")
-	ErrClusterEnds = errors.New("the cluster's last node is shutting down")
+	errClusterEnds = errors.New("the cluster's last node is shutting down")
 )
 
 // Begin registers a snapshot that is about to be sent, or returns why it is refused. After success the
 // caller must call End.
 func (c *Copies) Begin() error {
 	if c.touch(); c.refused.Load() {
-		return ErrClusterEnds
+		return errClusterEnds
 	}
 	select {
 	case c.sending <- struct{}{}:
@@ -104,16 +103,15 @@ func LearnedSince(m *consensus.Machine, applied, after int64) *proto.Learned {
 }
 
 // Send sends the snapshot m, and then the log entries that follow it, until the receiver closes the
-// connection. version is the agreed version of the peer protocol. Send records its progress in copies.
-func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *Copies) error {
+// connection. Send records its progress in copies.
+func Send(conn *proto.Conn, m Moment, learned Learned, copies *Copies) error {
 	s := send{
-		conn:       conn,
-		copies:     copies,
-		learned:    learned,
-		withDeltas: hasDeltas(version),
-		stall:      time.AfterFunc(maxStall, func() { conn.Close() }),
-		sentUpTo:   m.View.Applied(),
-		pace:       pace{urgent: m.Urgent, begun: time.Now()},
+		conn:     conn,
+		copies:   copies,
+		learned:  learned,
+		stall:    time.AfterFunc(maxStall, func() { conn.Close() }),
+		sentUpTo: m.View.Applied(),
+		pace:     pace{urgent: m.Urgent, begun: time.Now()},
 	}
 	defer s.stall.Stop()
 	defer time.AfterFunc(MaxTime, func() { conn.Close() }).Stop()
@@ -144,25 +142,18 @@ func Send(conn *proto.Conn, version uint32, m Moment, learned Learned, copies *C
 	if err := s.sendChunk(&proto.SnapshotChunk{Done: true, Digest: digest}); err != nil {
 		return err
 	}
-	if s.withDeltas {
-		return s.streamDeltas()
-	}
-	if err := conn.Read(); !errors.Is(err, io.EOF) {
-		return err
-	}
-	return nil
+	return s.streamDeltas()
 }
 
 // send is a snapshot that is being sent.
 type send struct {
-	conn       *proto.Conn
-	copies     *Copies
-	learned    Learned
-	stall      *time.Timer
-	pace       pace
-	withDeltas bool      // the receiver also takes the entries that are learned meanwhile
-	sentUpTo   int64     // the seqn up to which entries were sent
-	nextDelta  time.Time // when to send entries again
+	conn      *proto.Conn
+	copies    *Copies
+	learned   Learned
+	stall     *time.Timer
+	pace      pace
+	sentUpTo  int64     // the seqn up to which entries were sent
+	nextDelta time.Time // when to send entries again
 }
 
 // sendChunk writes a chunk, and waits until the network has taken it, so that the next one uses the
@@ -219,7 +210,7 @@ func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 	each(func(file *store.File) bool {
 		more := len(file.Path) + len(file.Value) + len(file.Fields) + fileOverhead
 		if size+more > chunkBytes && size > 0 {
-			if err = s.sendChunk(&chunk); err == nil && s.withDeltas {
+			if err = s.sendChunk(&chunk); err == nil {
 				err = s.endChunk(len(chunk.Files), size)
 			}
 			chunk.Files, size = chunk.Files[:0], 0
@@ -238,8 +229,7 @@ func (s *send) sendFiles(each func(func(*store.File) bool)) error {
 	return s.sendChunk(&chunk)
 }
 
-// endChunk sends entries if it is time, and waits until the next chunk of files is due. A receiver
-// that takes no entries gets the files at full speed, because the log has to cover the whole copy.
+// endChunk sends entries if it is time, and waits until the next chunk of files is due.
 func (s *send) endChunk(files, bytes int) error {
 	now := time.Now()
 	if err := s.sendDeltaIfDue(); err != nil {

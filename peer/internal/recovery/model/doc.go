@@ -40,15 +40,14 @@
 // a restore takes the highest one.
 //
 // There is no network and no time. Any node may be silent, restart or give up its tree, and any
-// free process may be the founder. That includes the runs which Choose, Rivals and the turns of the
-// founders allow, and those with nodes of release 1.3.0, which take no turn and give up sooner. A
-// restart mostly happens in the step that needs the new process, since an earlier one only prevents
-// steps. At most one founder at a time has other steps between its answers. The goals show that
-// good states are reachable, not that every run reaches one.
+// free process may be the founder. That includes the runs which Choose, rivalsOf and the turns of the
+// founders allow. A restart mostly happens in the step that needs the new process, since an earlier
+// one only prevents steps. At most one founder at a time has other steps between its answers. The
+// goals show that good states are reachable, not that every run reaches one.
 //
 // Left out: the fast mode, the time before the first group, copies of a journal, nodes without one,
-// earlier releases, expired lines, claims on a cluster of one, the command -follow, and restores with
-// different files or seeds.
+// expired lines, claims on a cluster of one, the command -follow, and restores with different
+// files or seeds.
 //
 // # Reading a counterexample
 //

@@ -19,7 +19,7 @@
 /* savedByMajorities: the tree t is durable by the groups in the tree at. */
 #define isDurable(t, at) (majorities(tree[t].saved, at) || off(DurableMajority) && tree[t].saved)
 
-/* State.HasGoneBack, for journal 0. */
+/* State.hasGoneBack, for journal 0. */
 #define hasGoneBack(own, x) (own && tree[x].report && age(own) < age(tree[x].report) && !off(GoneBack))
 
 /* State.MayLack, or an empty journal. */

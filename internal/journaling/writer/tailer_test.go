@@ -50,20 +50,20 @@ func (h told) next(t *testing.T, text string) slog.Record {
 	}
 }
 
-// following has a follower follow a node into a new folder, until the test ends.
-func following(t *testing.T, addr string, log slog.Handler) *follower {
+// following has a tailer follow a node into a new folder, until the test ends.
+func following(t *testing.T, addr string, log slog.Handler) *tailer {
 	t.Helper()
 	return followingWith(t, client.Config{}, addr, log)
 }
 
 // followingWith is following with other settings of the client.
-func followingWith(t *testing.T, dialing client.Config, addr string, log slog.Handler) *follower {
+func followingWith(t *testing.T, dialing client.Config, addr string, log slog.Handler) *tailer {
 	t.Helper()
 	dir := t.TempDir()
 	j, err := journal.Open(dir, journal.Config{Log: slog.New(log)})
 	assert.Equal(t, nil, err)
 	cfg := &Config{Dir: dir, Addr: addr, Client: dialing, Log: slog.New(log)}
-	f, err := newFollower(cfg, j)
+	f, err := newTailer(cfg, j)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, f.dial(t.Context(), cfg))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -112,9 +112,9 @@ func TestBackoff(t *testing.T) {
 
 var errEnough = errors.New("enough")
 
-// writing is a follower that may write to a new journal after revision 1, and where it gets that
+// writing is a tailer that may write to a new journal after revision 1, and where it gets that
 // from.
-func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
+func writing(t *testing.T, every time.Duration) (*tailer, *changeQueue) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	dir := t.TempDir()
@@ -123,7 +123,7 @@ func writing(t *testing.T, every time.Duration) (*follower, *changeQueue) {
 	t.Cleanup(func() { j.Close() })
 	j.BeginWith(1)
 	assert.Equal(t, nil, j.Err)
-	return &follower{
+	return &tailer{
 		dir:   dir,
 		j:     j.Journal,
 		state: newState("", ""),
@@ -139,7 +139,7 @@ func TestBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, q := writing(t, new(Config).commitPause())
 		ended := make(chan error)
-		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
+		go func() { ended <- (&committer{tailer: f, q: q}).run(t.Context()) }()
 		const busy = 1000
 		for rev := int64(2); rev < 2+busy; rev++ {
 			r := &journal.Record{Rev: rev, Changes: []*journal.Change{{Path: "/a"}}}
@@ -168,7 +168,7 @@ func TestLargeBatches(t *testing.T) {
 			assert.Equal(t, nil, q.put(t.Context(), []*journal.Record{r}))
 		}
 		ended := make(chan error)
-		go func() { ended <- (&committer{follower: f, q: q}).run(t.Context()) }()
+		go func() { ended <- (&committer{tailer: f, q: q}).run(t.Context()) }()
 		synctest.Wait()
 		assert.Equal(t, int64(21), f.state.durableRev())
 		assert.Equal(t, 3, commitsOf(t, f.state.m))

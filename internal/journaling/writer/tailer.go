@@ -35,10 +35,10 @@ func (b *backoff) double() {
 	*b = min(max(2**b, backoff(retryPause)), backoff(maxRetryPause))
 }
 
-// follower appends a cluster's changes to a journal. It follows the cluster in stretches, with one
+// tailer appends a cluster's changes to a journal. It follows the cluster in stretches, with one
 // watch for each. A stretch continues after the last change in the journal. If no node has the next
 // change any longer, it begins with a new snapshot.
-type follower struct {
+type tailer struct {
 	storage journal.Disk // the disk that holds dir
 	wall    origin.Clock // for the times of records and snapshots
 	dir     string
@@ -74,7 +74,7 @@ type follower struct {
 }
 
 // runLong calls a task that needs the processor for more than a few milliseconds.
-func (f *follower) runLong(task func() error) error {
+func (f *tailer) runLong(task func() error) error {
 	if f.long == nil {
 		return task()
 	}
@@ -82,7 +82,7 @@ func (f *follower) runLong(task func() error) error {
 }
 
 // run follows the cluster until ctx ends, or until an error occurs that a retry cannot fix.
-func (f *follower) run(ctx context.Context) error {
+func (f *tailer) run(ctx context.Context) error {
 	err := f.followStretches(ctx, f.j.Rev())
 	if ctx.Err() != nil {
 		return nil
@@ -92,7 +92,7 @@ func (f *follower) run(ctx context.Context) error {
 
 // followStretches follows the cluster after a revision, until ctx ends or the client cannot be used
 // any longer.
-func (f *follower) followStretches(ctx context.Context, after int64) error {
+func (f *tailer) followStretches(ctx context.Context, after int64) error {
 	var pause backoff
 	for {
 		err := f.followStretch(ctx, after)
@@ -142,7 +142,7 @@ func (f *follower) followStretches(ctx context.Context, after int64) error {
 
 // followStretch follows the changes after a revision. If the revision is 0, it begins with a
 // snapshot.
-func (f *follower) followStretch(ctx context.Context, after int64) error {
+func (f *tailer) followStretch(ctx context.Context, after int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var head *journal.Head
@@ -168,7 +168,7 @@ func (f *follower) followStretch(ctx context.Context, after int64) error {
 
 // pumpChanges commits the events of a watch until the watch or the journal fails. If base is not nil, it
 // delivers the result of saving the first snapshot, without which the changes are useless.
-func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
+func (f *tailer) pumpChanges(ctx context.Context, cancel func(), w *client.Watch, base <-chan error) error {
 	q := newChangeQueue()
 	wr := f.newCommitter(q, base)
 
@@ -186,7 +186,7 @@ func (f *follower) pumpChanges(ctx context.Context, cancel func(), w *client.Wat
 }
 
 // beginJournal begins a new part of the journal after the cluster's current revision.
-func (f *follower) beginJournal(ctx context.Context) (*journal.Head, error) {
+func (f *tailer) beginJournal(ctx context.Context) (*journal.Head, error) {
 	head, err := f.currentHead(ctx)
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ var errStopped = errors.New("cannot continue")
 
 // takeBase copies a snapshot from the cluster in the background, so that the changes after it can be
 // written meanwhile. The channel delivers the result.
-func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan error {
+func (f *tailer) takeBase(ctx context.Context, head *journal.Head) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		err := f.runLong(func() error {
@@ -233,7 +233,7 @@ func (f *follower) takeBase(ctx context.Context, head *journal.Head) <-chan erro
 
 // baseSaved is called when a snapshot that was copied from the cluster is on disk. It reports the
 // changes since that snapshot as durable.
-func (f *follower) baseSaved() {
+func (f *tailer) baseSaved() {
 	select {
 	case <-f.fresh: // This snapshot satisfies any pending request for a snapshot.
 	default:
@@ -250,7 +250,7 @@ func (f *follower) baseSaved() {
 
 // setDurable reports the journal's last revision as durable. recs are the latest records; nil
 // stands for a snapshot.
-func (f *follower) setDurable(recs []*journal.Record) {
+func (f *tailer) setDurable(recs []*journal.Record) {
 	rev := f.j.Rev()
 	if f.saved != nil { // Tell the node first, because clients may be waiting.
 		_, cluster := f.j.Cluster()
@@ -262,7 +262,7 @@ func (f *follower) setDurable(recs []*journal.Record) {
 // baseFailed reports that a snapshot could not be copied from the cluster, which makes the changes after
 // it unusable. If the disk of a member was full, baseFailed removes history to make room for the next
 // attempt.
-func (f *follower) baseFailed(ctx context.Context, err error) {
+func (f *tailer) baseFailed(ctx context.Context, err error) {
 	f.state.markFailing(status.Watch, err)
 	f.log.Error("cannot begin with a snapshot of the cluster; trying again", "err", err)
 	if err := f.j.Withdraw(); err != nil {

@@ -53,7 +53,8 @@ removes a setting. The last line names all that still differs from the file.
 
 roll halts at a failure, if a node is not ready after 2 minutes, or if
 "doozer status" shows a new fault for a minute. Run roll again to continue, even
-after Ctrl-C. A second roll waits for the first.
+after Ctrl-C. A second roll waits for the first. roll changes nothing if a node
+or a package is too old for this release: see doozer help doc/upgrade.md.
 `}
 }
 

@@ -147,10 +147,12 @@ func TestRollReadsJoin(t *testing.T) {
 			switch c.Args[1] {
 			case "join":
 				join(c.Stdout, lines, c.Args[2])
+			case "-v":
+				fmt.Fprintln(c.Stdout, "doozerd v1.10.0")
 			case "show":
 				fmt.Fprintln(c.Stdout, "active")
 			case "status":
-				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{}}`, addr)
+				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.10.0"}}`, addr)
 			}
 			return nil
 		}
@@ -174,7 +176,7 @@ func TestRollLearnsNameOfBackup(t *testing.T) {
 		case c.Args[1] == "show":
 			fmt.Fprintln(c.Stdout, "active")
 		case c.Args[1] == "status":
-			fmt.Fprint(c.Stdout, `{"addr":"db1:8046","says":{"recovery":{"backups":[{"name":"a"}]}}}`)
+			fmt.Fprint(c.Stdout, `{"addr":"db1:8046","says":{"version":"v1.10.0","recovery":{"backups":[{"name":"a"}]}}}`)
 		}
 		return nil
 	}

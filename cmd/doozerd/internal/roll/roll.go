@@ -7,7 +7,7 @@
 // files. A finding, or obstacle, is a problem that "doozer status" reports.
 //
 // A roll keeps no record: "doozerd join" says what each machine lacks, so a roll can be repeated.
-// plan.go, compare.go and decide.go make all decisions, and the rest is the I/O around them.
+// plan.go, releases.go, compare.go and decide.go make all decisions, and the rest is the I/O around them.
 package roll
 
 import (
@@ -153,6 +153,9 @@ func (r *roller) prepare(ctx context.Context) error {
 	}
 	if r.via == "" {
 		return down
+	}
+	if err := checkRunningReleases(nodes); err != nil {
+		return err
 	}
 	if !r.NoLock && down != nil {
 		return fmt.Errorf("%w\nA cluster that does not serve grants no lock. If this change repairs it, add -no-lock", down)

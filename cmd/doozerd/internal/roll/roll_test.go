@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/proto"
 )
 
 // site models the machines behind ssh: the members a, b and c, and the backup z. "make maintenance"
@@ -38,6 +39,8 @@ type site struct {
 	refuses         func(host string) bool // nil: no node is full
 	holder          string                 // of the lock
 	dead            string                 // a member
+
+	editStatus func(host string, st *proto.Status) // nil: all nodes run the same release
 }
 
 func newSite() *site {
@@ -71,7 +74,10 @@ func (s *site) run(ctx context.Context, c Command) error {
 	case line == "doozer status -o json":
 		fmt.Fprintln(c.Stdout, "Welcome!")
 		for _, n := range nodesOf("am bm cm", "z") {
-			n.Says.Version = "v1"
+			n.Says.Version, n.Says.Rights = "v1", proto.RightsAdmin
+			if s.editStatus != nil {
+				s.editStatus(hostOf(n.Addr), n.Says)
+			}
 			if s.refuses != nil && s.refuses(hostOf(n.Addr)) {
 				n.Says.Refused = 1
 			}
@@ -379,7 +385,7 @@ func TestFaultOfHostChangesNothing(t *testing.T) {
 	}
 }
 
-// Sudoers files list these commands, which were all that a roll of 1.5.0 ran.
+// A strict sudoers file lists only these commands, which a roll cannot do without.
 func TestRollWithListedCommands(t *testing.T) {
 	listed := regexp.MustCompile(`^(doozer status -o json.*|doozerd join -due( -backup)? -|` +
 		`doozer lock -lease 2m /ctl/roll sh -c echo locked; .*|timeout 15m systemctl (restart|reload) \S+|` +
@@ -410,7 +416,7 @@ func TestRollWithListedCommands(t *testing.T) {
 }
 
 func TestReleaseFollowsGreeting(t *testing.T) {
-	assert.Equal(t, "v1.6.0", parseRelease("Production host: take care\ndoozerd v1.6.0\n"))
+	assert.Equal(t, "v1.10.0", parseRelease("Production host: take care\ndoozerd v1.10.0\n"))
 }
 
 type exitStatus int

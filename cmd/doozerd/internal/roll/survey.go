@@ -109,7 +109,9 @@ func (r *roller) fillReport(ctx context.Context, rep *report) (err error) {
 	rep.installed, err = r.askRelease(ctx, rep.host, "doozerd")
 	switch isUnreachable := errors.Is(err, ErrUnreachable); {
 	case err == nil:
-		err = r.askService(ctx, rep.machine)
+		if err = r.askService(ctx, rep.machine); err == nil {
+			err = checkInstalledRelease(rep.host, rep.installed)
+		}
 	case !isUnreachable && !r.DryRun && !r.Strict && r.askService(ctx, rep.machine) == nil:
 		rep.noPreview = true
 		return nil

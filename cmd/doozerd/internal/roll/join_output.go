@@ -10,9 +10,8 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// A host can have any release since 1.4.0, and in those releases "doozerd join" reports only in
-// sentences. This file parses the sentences. TestRollReadsJoin in cmd/doozerd checks that the current
-// join still prints them.
+// "doozerd join" reports only in sentences, which this file parses. A host can have another release than
+// the roll, so the sentences must not change. TestRollReadsJoin in cmd/doozerd checks that.
 
 // joinResult is what "doozerd join" has done on a machine, or would do in a dry run.
 type joinResult struct {
@@ -22,8 +21,8 @@ type joinResult struct {
 	due      string   // what the service needs to apply the changes: restart, reload or ""
 	warnings []string
 
-	// namesReport is true if join has printed whether the backup reports to the cluster. Releases up to
-	// 1.6.0 never print that.
+	// namesReport is true if join has printed whether the backup reports to the cluster. It is false if
+	// the preview has not run, as when sudo refuses it.
 	namesReport bool
 	reportsAs   string // the backup's name in the cluster; "": none
 }

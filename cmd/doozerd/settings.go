@@ -74,8 +74,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 }
 
 // withoutEmpty separates out the settings that have no value, if their flag may be left out. Templates
-// leave such lines in a settings file. Earlier releases accepted them, so rejecting them would keep a
-// node from starting after an upgrade. The node logs a warning for each instead.
+// leave such lines in a settings file. Rejecting them would keep the node from starting, so it
+// logs a warning for each instead.
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
 		if s.Value == "" && settings.NodeRow(s.Flag).Has(settings.EmptyIsUnset) {

@@ -87,8 +87,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestEmptyLines has a settings file as a template writes it if its variables are empty. Released
-// nodes started with it.
+// TestEmptyLines has a settings file as a template writes it if its variables are empty.
 func TestEmptyLines(t *testing.T) {
 	check := func(lines string) (int, string) {
 		return exit(t, "-check", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-config", settingsFile(t, lines))

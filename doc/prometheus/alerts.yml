@@ -4,19 +4,15 @@
 #
 # Alerts about the state of the cluster have the words and the section of doozer status, from doozerd_health_info.
 # They look them up in their annotations: as labels of the alert, each new word would begin its "for" again. The text
-# after "else" or "or" is for nodes that do not answer, or are of an older release.
+# after "else" or "or" is for nodes that do not answer, or name no section.
 #
 # Rules about members and journals count only nodes with quorum: to one that is cut off, all seem unreachable.
 groups:
   - name: doozer
     rules:
-      # No node serves clients: each is down by its own word, or does not answer. Older releases report only whom they hear.
+      # No node serves clients: each is down by its own word, or does not answer.
       - alert: DoozerDown
-        expr: |
-          count by (job) (up{job="doozer"}) unless on (job) (
-            doozerd_health < 2
-            or (doozerd_members_heard >= doozerd_quorum_members unless on (job, instance) doozerd_health)
-          )
+        expr: count by (job) (up{job="doozer"}) unless on (job) doozerd_health < 2
         for: 30s
         labels: {severity: critical}
         annotations:

@@ -51,7 +51,7 @@ func changePhases() []changePhase {
 
 // The programs get the folder of the library, a client file, a directory, the numbers of mirrors and
 // of short watches, and each phase as steps,changes. They print a figure for the short watches, an
-// empty line for each step, and a figure for each phase. They use only calls that 1.3.0 has.
+// empty line for each step, and a figure for each phase. They also run with -old-clients.
 const (
 	costInPython = `
 import contextlib, os, statistics, sys, time

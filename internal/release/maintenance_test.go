@@ -23,10 +23,10 @@ import (
 
 var released = flag.String("released", "", "the folder with the packages of the latest release (make maintenance)")
 
-// runReleasedScript runs the script that the manual of 1.4.0 printed, and checks on which hosts it
+// runOwnRoll runs an operator's script around "join -due", and checks on which hosts it
 // restarts a service, as roll does. A function stands in for ssh and sudo, and runs hook after each
 // command.
-func (h hosts) runReleasedScript(restarts, hook string) {
+func (h hosts) runOwnRoll(restarts, hook string) {
 	first := h.at[firstHost]
 	t := first.t
 	t.Helper()
@@ -37,7 +37,7 @@ func (h hosts) runReleasedScript(restarts, hook string) {
 	script += `*) return 255;; esac; }
 		ssh() { echo "$ ssh $* # $(date +%T)" >&2; to=$1; shift 2; on "$to" sh -c "$*" || return; ` + hook + "\n}\n"
 
-	text, err := os.ReadFile("testdata/roll-1.4.0.txt")
+	text, err := os.ReadFile("testdata/own-roll.txt")
 	assert.Equal(t, nil, err)
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", script+string(text))
 	cmd.Dir = first.path(home)
@@ -316,10 +316,10 @@ func (h hosts) restartJournald(t *testing.T) {
 	}
 }
 
-// changeByScript changes a setting as operators of 1.4.0 do.
+// changeByScript changes a setting without "doozerd roll".
 func (h hosts) changeByScript(*testing.T) {
 	h.expect(true, "sed -i /^timeout/d prod.cluster", "")
-	h.runReleasedScript("123", probe)
+	h.runOwnRoll("123", probe)
 }
 
 // rebootWithoutDisks cuts the power. The hosts boot again with their settings, but with empty mount
@@ -359,7 +359,6 @@ func (h hosts) rebootWithoutDisks(t *testing.T) {
 func (h hosts) checkDailyChanges(t *testing.T) {
 	h.await("sudo doozer status", "10.0.0.1:8046 needs a restart, because settings on disk have changed: loglevel")
 	h.expect(true, "sudo doozerd join -exit-code prod.cluster", "Changed since it started")
-	h.expect(true, printed.Block(t, "upgrade-older.md", "full-addr", "sleep 7", "true"), "")
 
 	// A typing error stops the second journal, so the first node is needed.
 	second := h.at["10.0.0.2"]
@@ -376,7 +375,7 @@ func (h hosts) checkDailyChanges(t *testing.T) {
 	h.expect(false, check, "ReadWritePaths=")
 	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "#another-data-directory")
 	second.mustRun("sh", "-ec", printed.Block(t, "maintenance.md", "ReadWritePaths"))
-	h.runReleasedScript("2", "") // the journal of the old directory still has its port
+	h.runOwnRoll("2", "") // the journal of the old directory still has its port
 	second.mustRun("ls", "/srv/doozer/id")
 
 	// Containers can have a substitute for systemctl, which shows fewer properties.

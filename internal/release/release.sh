@@ -45,10 +45,8 @@ write_archive() {
 	name=doozer_${version}_${os}_$arch
 	mkdir "$work/$name"
 	grep '^[^#]' internal/release/archive.txt | xargs git archive HEAD -- | tar -x -C "$work/$name"
-	mkdir "$work/$name/bin" "$work/$name/cmd"
+	mkdir "$work/$name/bin"
 	mv "$work/$name/internal/release/man" "$work/$name/doc"
-	# Scripts that were written for the archives of 1.0.0 take the units and settings from cmd/dist.
-	cp -R "$work/$name/internal/release" "$work/$name/cmd/dist"
 	cp "bin/$os/$arch"/* "$work/$name/bin"
 	chmod -R u=rwX,go=rX "$work/$name"
 	find "$work/$name" -exec touch -d "@$(git log -1 --format=%ct)" {} +

@@ -42,18 +42,18 @@ func TestWithAPIServer(t *testing.T) {
 	config := startAPIServer(t)
 
 	for name, test := range map[string]func(*tools){
-		"older-manifests": testOlderManifests,
-		"released-chart":  testReleasedChart,
-		"secrets":         testSecretsAreKept,
-		"second-apply":    testSecondApply,
-		"idle":            testRollbackToIdle,
-		"platform":        testPlatformValues,
-		"refusals":        testRefusedReleases,
-		"quorum":          testQuorumIsKept,
-		"values":          testValuesArrive,
-		"pods-plain":      testPodsOfManifests,
-		"pods-etcd":       testPodsWithEtcd,
-		"pods-clients":    testPodsWithClientCertificates,
+		"manifests":      testReleasedManifests,
+		"released-chart": testReleasedChart,
+		"secrets":        testSecretsAreKept,
+		"second-apply":   testSecondApply,
+		"idle":           testRollbackToIdle,
+		"platform":       testPlatformValues,
+		"refusals":       testRefusedReleases,
+		"quorum":         testQuorumIsKept,
+		"values":         testValuesArrive,
+		"pods-plain":     testPodsOfManifests,
+		"pods-etcd":      testPodsWithEtcd,
+		"pods-clients":   testPodsWithClientCertificates,
 	} {
 		t.Run(name, func(t *testing.T) { test(newNamespace(t, config, name)) })
 	}
@@ -62,7 +62,7 @@ func TestWithAPIServer(t *testing.T) {
 // trackChart makes go's test cache run the test again after a change of a file that only the tools
 // read.
 func trackChart(t *testing.T) {
-	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", testdata + "*", testdata + "*/*"} {
+	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", testdata + "*"} {
 		paths, err := filepath.Glob(manifests + pattern)
 		assert.Equal(t, nil, err)
 		for _, path := range paths {

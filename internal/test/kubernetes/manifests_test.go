@@ -55,7 +55,7 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 
 // An idle pod has no port, so a liveness probe would end it during a restore.
 func TestIdlePodsAreNotRestarted(t *testing.T) {
-	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as from an older release
+	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as with --reuse-values
 	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "failureThreshold: 100000"), text)
 }
 
@@ -93,55 +93,45 @@ func checkGenerated(t *testing.T, path, want string) {
 	}
 }
 
-// testOlderManifests applies the manifests over those of each commit in testdata. No object is
+// testReleasedManifests applies the manifests over those of the latest release. No object is
 // replaced, and the pods keep their names and their volumes.
-func testOlderManifests(k *tools) {
-	t := k.t
-	older, err := filepath.Glob("testdata/*/doozer.yaml")
-	assert.Equal(t, nil, err)
-	assert.NotEqual(t, 0, len(older))
+func testReleasedManifests(k *tools) {
+	t, released := k.t, releasedFile(k.t, "doozer.yaml")
+	k.kubectl("apply", "-f", released, "-f", releasedFile(t, "doozer-etcd.yaml"))
+	before := k.objects()
+	k.kubectl("apply", "--warnings-as-errors", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	after := k.objects()
+	assert.Equal(t, []string{
+		"Deployment/doozer-etcd", "PodDisruptionBudget/doozer", "PodDisruptionBudget/doozer-etcd",
+		"Service/doozer", "Service/doozer-etcd", "Service/doozer-ready", "StatefulSet/doozer",
+	}, slices.Sorted(maps.Keys(after)))
 
-	for _, path := range older {
-		commit := filepath.Base(filepath.Dir(path))
-		_, errs, err := k.try("kubectl", "apply", "-f", testdata+commit) // the oldest pods are not "restricted"
-		assert.Equal(t, nil, err, errs)
-		before := k.objects()
-		k.kubectl("apply", "--warnings-as-errors", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
-		after := k.objects()
-		assert.Equal(t, []string{
-			"Deployment/doozer-etcd", "PodDisruptionBudget/doozer", "PodDisruptionBudget/doozer-etcd",
-			"Service/doozer", "Service/doozer-etcd", "Service/doozer-ready", "StatefulSet/doozer",
-		}, slices.Sorted(maps.Keys(after)))
-
-		for name, old := range before {
-			now := after[name]
-			assert.Equal(t, old.Metadata.UID, now.Metadata.UID, path, name)
-			assert.Equal(t, old.Spec.Selector, now.Spec.Selector, path, name)
-			assert.Equal(t, old.Spec.Ports, now.Spec.Ports, path, name)
-			assert.Equal(t, old.Spec.Replicas, now.Spec.Replicas, path, name)
-			assert.Equal(t, old.Spec.VolumeClaimTemplates, now.Spec.VolumeClaimTemplates, path, name)
-		}
-
-		set := after["StatefulSet/doozer"].Spec
-		assert.Equal(t, "Parallel", set.PodManagementPolicy)
-		assert.Equal(t, 1, len(set.Template.Spec.Containers), path)
-		node := set.Template.Spec.Containers[0]
-		assert.Equal(t, resources{Requests: map[string]string{"cpu": "250m", "memory": "1Gi"}}, node.Resources)
-		for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
-			if v.Name == "DOOZERD_HOSTS" && v.Value == "doozer,$(POD).doozer" {
-				v.Value += ",doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE)"
-			}
-			if v.Name == "DOOZERD_HOSTS" && !strings.Contains(v.Value, "doozer-ready") {
-				v.Value += ",doozer-ready,doozer-ready.$(NAMESPACE)"
-			}
-			isDefault := v.Name == "DOOZERD_DRAIN" && v.Value == "10" // which is extended only if it is unset
-			assert.Equal(t, !isDefault, slices.Contains(node.Env, v), path, v)
-		}
-		k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	for name, old := range before {
+		now := after[name]
+		assert.Equal(t, old.Metadata.UID, now.Metadata.UID, name)
+		assert.Equal(t, old.Spec.Selector, now.Spec.Selector, name)
+		assert.Equal(t, old.Spec.Ports, now.Spec.Ports, name)
+		assert.Equal(t, old.Spec.Replicas, now.Spec.Replicas, name)
+		assert.Equal(t, old.Spec.VolumeClaimTemplates, now.Spec.VolumeClaimTemplates, name)
 	}
 
-	// The chart also adopts them directly, although their liveness probe is of another kind.
-	k.kubectl("apply", "-f", testdata+"47c1ac86/doozer.yaml")
+	set := after["StatefulSet/doozer"].Spec
+	assert.Equal(t, "Parallel", set.PodManagementPolicy)
+	assert.Equal(t, 1, len(set.Template.Spec.Containers))
+	node := set.Template.Spec.Containers[0]
+	assert.Equal(t, resources{Requests: map[string]string{"cpu": "250m", "memory": "1Gi"}}, node.Resources)
+	for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
+		assert.T(t, slices.Contains(node.Env, v), v)
+	}
+	k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+
+	// The chart also adopts a StatefulSet whose liveness probe is still a command.
+	probe := regexp.MustCompile(`livenessProbe:.*\n( {12}.*\n)+`)
+	text, withCommand := readFile(t, released), filepath.Join(t.TempDir(), "doozer.yaml")
+	assert.T(t, probe.MatchString(text), text)
+	text = probe.ReplaceAllString(text, "livenessProbe: {exec: {command: [doozerd, -alive]}}\n")
+	writeFile(t, withCommand, text, 0o644)
+	k.kubectl("apply", "-f", withCommand)
 	k.helm("install doozer chart --take-ownership --force-conflicts")
 	k.helm("upgrade doozer chart --set idle=true")
 }

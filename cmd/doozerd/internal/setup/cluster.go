@@ -66,8 +66,8 @@ const (
 // DefaultHTTPPort is the port of the web UI if no setting names one.
 const DefaultHTTPPort = 8080
 
-// writtenPrefix begins the line with the time at which a file was created. It is a comment, because
-// releases up to 1.4.0 refuse a line that they do not know.
+// writtenPrefix begins the line with the time at which a file was created. The line is a comment, not
+// a setting.
 const writtenPrefix = "# Created at "
 
 // newFor is how long after the creation of a cluster file its cluster is assumed to have no data yet.

@@ -360,7 +360,7 @@ func TestBackupWithoutReport(t *testing.T) {
 	m := newMachine(t, "db4")
 	c, _ := parse(steps(t, newText(t))[1])
 	err := c.CheckBackup(ctl.BackupRotation{})
-	assert.T(t, err != nil && strings.Contains(err.Error(), "upgrade"), err)
+	assert.T(t, err != nil && strings.Contains(err.Error(), "has not taken"), err)
 
 	put(t, m, BackupFile, "BACKUP_FLAGS=-keep 5\n")
 	p, err := m.PlanBackup(c, "/ctl/backup/b", true)

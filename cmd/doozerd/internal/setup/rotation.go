@@ -142,8 +142,6 @@ func (c *Cluster) Rotate() (string, error) {
 // CAs. The caller must have fetched st with the file's read-write secret.
 func (c *Cluster) CheckNode(st *proto.Status) error {
 	switch has, want := st.Rotations[st.Addr], c.rotation(); {
-	case st.Rights == "":
-		return fmt.Errorf("runs the release %.40s, which does not report its rotation step: upgrade it", st.Version)
 	case has.OldSecrets != want.OldSecrets:
 		return ErrOtherSecrets
 	case has != want:
@@ -164,8 +162,7 @@ func (c *Cluster) CheckBackup(report ctl.BackupRotation) error {
 	want, r := ctl.NewBackupRotation(c.secrets[secretenv.RWVariable], c.cas), c.rotation()
 	switch {
 	case r != proto.Rotation{} && report == ctl.BackupRotation{}:
-		return errors.New("has not taken the cluster file's rotation step, or is too old to report it: join its machine, " +
-			"upgrade it if needed, and restart it")
+		return errors.New("has not taken the cluster file's rotation step: join its machine, and restart it")
 	case r.OldSecrets && report.Secret != want.Secret && report.Secret != ctl.UserSecret:
 		return ErrOtherSecrets
 	case c.tls == tlsIssued && report.CAs != "" && report.CAs != want.CAs:

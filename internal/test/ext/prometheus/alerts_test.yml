@@ -79,7 +79,7 @@ tests:
               summary: "down: second"
               cure: start b
 
-  - name: an alert names the section for its cause, unless the node is of an older release
+  - name: an alert names the section for its cause, or else the index of the cases
     interval: 1m
     input_series:
       - {series: 'up{job="doozer", instance="a"}', values: 1x5}
@@ -119,20 +119,11 @@ tests:
               summary: "at risk: w"
               cure: c
 
-  - name: a node that waits is no outage while a node of an older release has a majority
-    interval: 15s
-    input_series:
-      - {series: 'up{job="doozer", instance="a"}', values: 1x20}
-      - {series: 'doozerd_health{job="doozer", instance="a"}', values: 2x20}
-      - {series: 'doozerd_members_heard{job="doozer", instance="b"}', values: 2x20}
-      - {series: 'doozerd_quorum_members{job="doozer", instance="b"}', values: 2x20}
-    alert_rule_test:
-      - {eval_time: 4m, alertname: DoozerDown, exp_alerts: []}
-
   - name: a node that is cut off is one warning, until the others lose their majority, too
     interval: 1m
     input_series:
       - {series: 'up{job="doozer", instance="a"}', values: 1x30}
+      - {series: 'doozerd_health{job="doozer", instance="a"}', values: 1x9 2x20}
       - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 3x9 1x20}
       - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x30}
       - {series: 'doozerd_durable_behind_seconds{job="doozer", instance="a"}', values: 0x30}

@@ -36,17 +36,13 @@ func BuildProgramsIn(folder, dir string, packages ...string) error {
 		return err
 	}
 	for _, main := range strings.Fields(mains) {
-		if _, err := runGo("-C", folder, "run", withoutProfile, "-exec", "cp", main,
+		if _, err := runGo("-C", folder, "run", "-exec", "cp", main,
 			filepath.Join(dir, path.Base(main))); err != nil {
 			return err
 		}
 	}
 	return nil
 }
-
-// withoutProfile speeds up the builds of older releases, whose doozerd has a default.pgo. With that
-// profile, Go would compile all its imports a second time.
-const withoutProfile = "-pgo=off"
 
 // TrackSources makes go's test cache run a package's tests again after a change in these packages
 // of this module, or in what they import. The cache knows only what a test imports, and which files

@@ -49,6 +49,8 @@ func Moved() map[string]string {
 		"etcd-checker.md":   "dev/testing.md#etcds-checker",
 		"etcd-move.md":      "moving.md#from-etcd",
 		"fast-mode.md":      "durability.md#fast-mode",
+		"upgrade-notes.md":  "upgrade.md",
+		"upgrade-older.md":  "upgrade.md",
 
 		"examples/README.md":                    "client/README.md",
 		"hacking.md#ci":                         "dev/ci.md",
@@ -71,8 +73,6 @@ func Moved() map[string]string {
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
 	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
 	moveSections("hacking.md", "dev/ci.md", "tools linters")
-	moveSections("upgrade-notes.md", "upgrade-older.md", `from-150 from-140 from-130 from-120
-		move-old-go-clients-first from-110 from-100 from-a-build-before-100`)
 	moveSections("by-hand.md", "proto.md", "find-a-cluster-by-its-name")
 	moveSections("proto.md", "dev/libraries.md", `locks-and-elections semaphores drained-instances failover
 		when-to-change-nodes late-answers large-fleets`)

@@ -69,13 +69,13 @@ func namedRelease(line, changelog string) string {
 func TestOnlyUpgradeNotesNameReleases(t *testing.T) {
 	pages := currentPages(t)
 	for path, text := range pages {
-		if path == "CHANGELOG.md" || path == "doc/upgrade-notes.md" || path == "doc/upgrade-older.md" {
+		if path == "CHANGELOG.md" || path == "doc/upgrade.md" {
 			continue
 		}
 		for line := range strings.Lines(withoutCode(text)) {
 			if release := namedRelease(line, pages["CHANGELOG.md"]); release != "" {
 				t.Errorf("%s names release %s, but a page describes only the present product: "+
-					"move that clause to doc/upgrade-notes.md or CHANGELOG.md:\n%s", path, release, line)
+					"move that clause to doc/upgrade.md or CHANGELOG.md:\n%s", path, release, line)
 			}
 		}
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // The messages, help texts, alerts and manifests of 1.0.0 to 1.10.0 name these pages and sections,
-// and stay in use. Some name them as files or web addresses, so the files must exist. Add those of
-// each release.
+// and stay in use. Some name them as files or web addresses, so the files must exist, unless a whole
+// page has moved with its anchors. Add those of each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
 		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
@@ -50,11 +50,16 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"services":        "alerts dns instances-that-are-gone",
 		"sessions":        "lock-delay lock-failover semaphores",
 		"troubleshooting": "one-machine-is-slow tls-and-secrets",
-		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170 from-180 older-programs-and-files",
+		"upgrade":         "finish-the-upgrade",
+		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170 from-180 from-190 older-programs-and-files",
 		"upgrade-older":   "from-100 from-110 from-120 from-130 from-140 from-150",
 	} {
 		t.Run(name, func(t *testing.T) {
-			found := anchors(page(t, "doc/"+name+".md"))
+			file := name + ".md"
+			if place := doc.Moved()[file]; place != "" && !strings.Contains(place, "#") {
+				file = place
+			}
+			found := anchors(page(t, "doc/"+file))
 			for anchor := range strings.FieldsSeq(sections) {
 				if !found[anchor] {
 					t.Errorf("put <a id=%q></a> in the line below the section's new heading", anchor)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/proto"
@@ -24,7 +25,7 @@ func TestPast(t *testing.T) {
 	}
 	n.First = old
 	srv, err := server.New(server.Config{
-		Node:  reader{},
+		Node:  &apitest.Node{Tree: n.Store},
 		Store: n.Store,
 		Past:  past.New(n.Store, n),
 		Log:   slog.New(slog.DiscardHandler),

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -20,25 +21,6 @@ const (
 	changesAhead  = 16  // times as many that the writer is ahead of the watch at most
 )
 
-// reader is a node that takes no writes: the benchmark makes them in its store.
-type reader struct{}
-
-func (reader) ID() string { return "reader" }
-
-func (reader) Propose(ps []server.Proposal) {
-	for _, p := range ps {
-		p.To.Complete(p.Tag, 0, server.ErrReadonly)
-		p.To.Flush()
-	}
-}
-
-func (reader) Hurry() {}
-
-func (reader) Read(r server.Reader) {
-	r.ReadReady(nil)
-	r.Flush()
-}
-
 // serveStore is a store, and the address of a server of it.
 func serveStore(b *testing.B) (*store.Store, string) {
 	st, err := store.New(store.Config{})
@@ -46,7 +28,7 @@ func serveStore(b *testing.B) (*store.Store, string) {
 		b.Fatal(err)
 	}
 
-	srv, err := server.New(server.Config{Node: reader{}, Store: st, Log: slog.New(slog.DiscardHandler)})
+	srv, err := server.New(server.Config{Node: &apitest.Node{Tree: st}, Store: st, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}

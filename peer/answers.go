@@ -3,7 +3,7 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/server/tally"
 )
 
@@ -17,20 +17,20 @@ type answers struct {
 	flush map[flusher]struct{}
 }
 
-// flusher is a server.Completer or a server.Reader. A connection is both.
+// flusher is a api.Completer or a api.Reader. A connection is both.
 type flusher interface{ Flush() }
 
 // Fail ends a write that consensus has not finished.
-func (a *answers) Fail(to server.Completer, tag uint64, err error) {
+func (a *answers) Fail(to api.Completer, tag uint64, err error) {
 	to.Complete(tag, 0, err)
 	a.markForFlush(to)
 }
 
 // Complete passes the result of a write that consensus has finished to its client. It adds took to the
-// latency metric, unless the receiver is a server.TimedCompleter that measures the latency itself.
-func (a *answers) Complete(to server.Completer, tag uint64, rev int64, err error, took time.Duration) {
+// latency metric, unless the receiver is a api.TimedCompleter that measures the latency itself.
+func (a *answers) Complete(to api.Completer, tag uint64, rev int64, err error, took time.Duration) {
 	counted := false
-	if timed, ok := to.(server.TimedCompleter); ok {
+	if timed, ok := to.(api.TimedCompleter); ok {
 		counted = timed.CompleteTimed(tag, rev, err, a.finished, took)
 	} else {
 		to.Complete(tag, rev, err)

@@ -24,7 +24,7 @@ type crowd struct {
 // balanceClients periodically evens out the members' numbers of clients, until ctx ends: see package
 // balance. A round visits each client, so it runs outside the loop.
 func (in *instance) balanceClients(ctx context.Context) {
-	balancer, others := &in.server.Limits().Balancer, make(chan []balance.Member, 1)
+	balancer, others := &in.node.limits.Balancer, make(chan []balance.Member, 1)
 	for wait.Sleep(ctx, balance.Round) {
 		own := balancer.BeginRound()
 		in.node.inbox.call(func(l *loop) { others <- l.exchangeCrowds(own) })

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/past"
@@ -180,15 +181,9 @@ type Config struct {
 	// returns.
 	OnCrash func(*Crash)
 
-	// MaxBuffers limits three kinds of memory, in bytes: large requests that have not arrived
-	// completely, answers that clients do not read, and writes that wait. 0: 512 MiB, and half of
-	// that for writes.
-	MaxBuffers int
-
-	// MaxClients limits the connections of clients, MaxHostClients those from one address, and
-	// MaxWatches the watches and similar requests of all clients. 0: see server.Config. There are
-	// never more clients than the open files allow.
-	MaxClients, MaxHostClients, MaxWatches int
+	// Limits bounds what the clients of all ports can use. There are never more clients than the open
+	// files allow. Limits.Buffers also limits the bytes of the writes that wait.
+	Limits api.LimitsConfig
 
 	// Secrets decide what clients may do, and prove to other nodes that this one belongs to the
 	// cluster. All nodes of a cluster have the same. nil: none.
@@ -216,14 +211,9 @@ type Config struct {
 	// request.
 	Log *slog.Logger
 
-	// Waiting, if not nil, is called while the node looks for the cluster that it founds with
-	// others: see Members. It gets the reason why the node waits, whenever that changes. It must
+	// Waiting, if not nil, gets the reason why the node cannot start yet, whenever that changes. It must
 	// not block.
-	Waiting func(whom string)
-
-	// WaitingFor is a callback like Waiting, which reports why the node cannot start yet. In addition to
-	// the text, it gets a reason code that a program can act on.
-	WaitingFor func(proto.Wait)
+	Waiting func(proto.Wait)
 
 	// WhyWaiting, if not nil, returns the text by which a node without a tree refuses clients that
 	// may read. Other clients learn only that it waits. It must not block.
@@ -239,14 +229,16 @@ type Config struct {
 
 // Started describes a node that begins to serve.
 type Started struct {
-	ID      string                  // the node's id
-	Cluster string                  // the cluster's name
-	Addr    string                  // where other nodes dial it: see Config.Advertise
-	Store   *store.Store            // its tree, for any reader
-	Local   *Local                  // for requests from this process
-	Past    *past.Reader            // reads old states of the tree
-	Counts  *tally.Counters         // its metrics
-	Bulk    *proto.ReadBufferBudget // the memory for large requests, which other servers of the process share
+	ID      string          // the node's id
+	Cluster string          // the cluster's name
+	Addr    string          // where other nodes dial it: see Config.Advertise
+	Store   *store.Store    // its tree, for any reader
+	Local   api.Node        // the node, for the other ports of this process
+	Past    *past.Reader    // reads old states of the tree
+	Counts  *tally.Counters // its metrics
+
+	// Warn logs an event that other programs can cause. It leaves out lines beyond a limit.
+	Warn func(msg string, args ...any)
 
 	// Joined is closed when the node has its place in the cluster. It is then a member, or a follower
 	// because no slot is free or it cannot be a member, as when it lacks a required journal. If the node
@@ -341,9 +333,9 @@ func (cfg *Config) validate() error {
 		return fmt.Errorf("prefer: %.40q is neither reads nor writes", cfg.Prefer)
 	case cfg.Pulse < 10*time.Millisecond:
 		return fmt.Errorf("pulse: %v is less than 10ms", cfg.Pulse)
-	case min(cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches) < 0:
+	case min(cfg.Limits.Clients, cfg.Limits.HostClients, cfg.Limits.Watches) < 0:
 		return fmt.Errorf("a limit is negative: %d clients, %d clients per host, %d watches",
-			cfg.MaxClients, cfg.MaxHostClients, cfg.MaxWatches)
+			cfg.Limits.Clients, cfg.Limits.HostClients, cfg.Limits.Watches)
 	case cfg.Drain < 0:
 		return fmt.Errorf("drain: %v is negative", cfg.Drain)
 	case cfg.ExtraDrain < 0:
@@ -497,9 +489,6 @@ func (cfg Config) CheckRestore(ctx context.Context) error {
 // reportWait tells the program why the node waits.
 func (cfg *Config) reportWait(why proto.Wait) {
 	if cfg.Waiting != nil {
-		cfg.Waiting(why.For)
-	}
-	if cfg.WaitingFor != nil {
-		cfg.WaitingFor(why)
+		cfg.Waiting(why)
 	}
 }

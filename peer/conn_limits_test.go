@@ -9,10 +9,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/server"
 )
 
 // The limits for clients and unknown connections leave room for other nodes.
@@ -28,7 +28,7 @@ func TestLimitsFitOpenFiles(t *testing.T) {
 		clients, strangers := connLimits(c.files, c.asked)
 		assert.Equal(t, []int{c.clients, c.strangers}, []int{clients, strangers}, c)
 	}
-	assert.T(t, server.OpenFiles() > 100, server.OpenFiles())
+	assert.T(t, api.OpenFiles() > 100, api.OpenFiles())
 }
 
 // A program that sends nonsense to the port of clients does not fill the disk with log lines.
@@ -52,7 +52,7 @@ func TestNonsenseLogsLittle(t *testing.T) {
 // A node that is full of clients takes other nodes all the same, and says how full it is.
 func TestFullNodeTakesNodes(t *testing.T) {
 	cfg := testConfig()
-	cfg.MaxClients, cfg.MaxWatches = 1, 2
+	cfg.Limits.Clients, cfg.Limits.Watches = 1, 2
 	first := start(t, cfg)
 	for range 1 + 16 { // 16 more come from this machine
 		first.dial(t)

@@ -8,11 +8,12 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
@@ -45,8 +46,8 @@ func TestTimesAreTaken(t *testing.T) {
 			assert.Equal(t, nil, err)
 			return r.Counts.Reads.Load().N() > reads
 		})
-		slow := &timedReader{newWaiter(), monotonicNow() - int64(time.Hour), monotonicNow, &r.Counts.Reads}
-		slow.ReadReady(server.ErrNoQuorum)
+		slow := &timedReader{api.NewWaiter(), monotonicNow() - int64(time.Hour), monotonicNow, &r.Counts.Reads}
+		slow.ReadReady(api.ErrNoQuorum)
 		assert.T(t, r.Counts.Reads.Load().Quantile(1) > 10*time.Second)
 	})
 }
@@ -68,7 +69,7 @@ func TestLoneNodeMeasuresWrites(t *testing.T) {
 }
 
 // slowReader takes a millisecond for its answer.
-type slowReader struct{ server.Reader }
+type slowReader struct{ api.Reader }
 
 func (r slowReader) ReadReady(err error) {
 	time.Sleep(time.Millisecond)
@@ -99,7 +100,7 @@ func TestOthersAreCounted(t *testing.T) {
 		nodes[2].kill(t)
 		mutation, err := store.EncodeSet("/x", nil, store.Clobber)
 		assert.Equal(t, nil, err)
-		go nodes[0].Local.Commit(t.Context(), mutation)
+		go apitest.Write(t.Context(), nodes[0].Local, mutation)
 		poll.Until(t, "it is proposed", func() bool {
 			st, err := nodes[0].Local.Status(t.Context())
 			return err == nil && st.Proposed > 0 && st.Waiting == 0

@@ -57,7 +57,7 @@ func withTimeout(timeout time.Duration) func(attach ...string) Config {
 // membershipRevs returns the revisions of the files that make nodes members, as a witness has them.
 func membershipRevs(t *testing.T, witness *running, members []*running) map[string]int64 {
 	t.Helper()
-	assert.Equal(t, nil, witness.node.CatchUp(t.Context()))
+	assert.Equal(t, nil, witness.node.Sync(t.Context()))
 	v := witness.Store.View()
 	revs := make(map[string]int64)
 	for _, r := range members {

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/test/kit/poll"
@@ -128,7 +129,7 @@ func TestFloodsStayBounded(t *testing.T) {
 func (f flood) run(t *testing.T) {
 	ctx := t.Context()
 	cfg := guardedConfig(t, "rw", "ro")()
-	cfg.MaxBytes, cfg.HistoryBytes, cfg.MaxWatches = floodedTree, floodedHistory, floodedWatches
+	cfg.MaxBytes, cfg.HistoryBytes, cfg.Limits.Watches = floodedTree, floodedHistory, floodedWatches
 	r := start(t, cfg)
 	admin := r.enter(t, "rw")
 	assert.Equal(t, nil, first(admin.Set(ctx, ctl.Lease, client.Clobber, []byte("1m"))))
@@ -319,7 +320,7 @@ func floodList(t *testing.T, path, value string) {
 	err = nil
 	for i := 0; i < 100 && err == nil; i++ { // A program that embeds the node has the limits of a client.
 		m, _ := store.EncodeSet(fmt.Sprint(ctl.Dir, "/embedded", i), make([]byte, 8000), store.Clobber)
-		_, err = r.Local.Commit(ctx, m)
+		_, err = apitest.Write(ctx, r.Local, m)
 	}
 	assert.T(t, errors.Is(err, store.ErrQuota), err)
 	for i := range 10 {

@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/peer/internal/ctlvalue"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -48,7 +47,7 @@ var errParked = errors.New("the write waits")
 
 // passGate returns nil if p passes a gate, why it is refused, or errParked. The gate may change the
 // mutation.
-func (n *node) passGate(g gate, p *server.Proposal) error {
+func (n *node) passGate(g gate, p *api.Proposal) error {
 	switch g {
 	case gateID:
 		return n.checkID(p)
@@ -74,7 +73,7 @@ func (n *node) passGate(g gate, p *server.Proposal) error {
 
 // passGates checks writes at all gates, beginning with from, and adds those that pass to the inbox. It
 // does not change ps. The caller must call Hurry afterwards.
-func (n *node) passGates(from gate, ps []server.Proposal) {
+func (n *node) passGates(from gate, ps []api.Proposal) {
 	for i := range ps {
 		if !n.isOrdinary(&ps[i]) {
 			ps = n.passEach(from, ps, i)
@@ -88,8 +87,8 @@ func (n *node) passGates(from gate, ps []server.Proposal) {
 
 // passEach returns the writes that pass the gates. The writes in ps[:ordinary] are known to pass, and
 // are not checked again.
-func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.Proposal {
-	passed := append(make([]server.Proposal, 0, len(ps)), ps[:ordinary]...)
+func (n *node) passEach(from gate, ps []api.Proposal, ordinary int) []api.Proposal {
+	passed := append(make([]api.Proposal, 0, len(ps)), ps[:ordinary]...)
 	for _, p := range ps[ordinary:] {
 		passed = append(passed, p)
 		last := &passed[len(passed)-1]
@@ -110,7 +109,7 @@ func (n *node) passEach(from gate, ps []server.Proposal, ordinary int) []server.
 
 // isOrdinary reports whether a write certainly passes all gates. The usual case is a write outside /ctl
 // by a client with all permissions.
-func (n *node) isOrdinary(p *server.Proposal) bool {
+func (n *node) isOrdinary(p *api.Proposal) bool {
 	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) && n.checkID(p) == nil &&
 		store.FormatOf(p.Mutation) <= n.st.View().Format() &&
 		store.EachFileStepIs(p.Mutation, func(path string, rev int64) bool {
@@ -119,20 +118,20 @@ func (n *node) isOrdinary(p *server.Proposal) bool {
 }
 
 // completeNow answers a write that was not proposed.
-func completeNow(p *server.Proposal, rev int64, err error) {
+func completeNow(p *api.Proposal, rev int64, err error) {
 	p.To.Complete(p.Tag, rev, err)
 	p.To.Flush()
 }
 
 // refuse answers writes that this node cannot propose. Their clients may try another node.
-func refuse(ps []server.Proposal) {
+func refuse(ps []api.Proposal) {
 	for i := range ps {
 		completeNow(&ps[i], 0, api.ErrReadonly)
 	}
 }
 
 // checkID refuses a write that the store would not apply because of its id.
-func (n *node) checkID(p *server.Proposal) error {
+func (n *node) checkID(p *api.Proposal) error {
 	if p.ID.IsZero() {
 		return nil
 	}
@@ -195,7 +194,7 @@ func (n *node) refuseBeforeEnd(mutation []byte) error {
 
 // guardWrite adds a step to a user's write that fails if the user's file, and so the permissions, have
 // changed since gateRights allowed the write.
-func guardWrite(p *server.Proposal) (err error) {
+func guardWrite(p *api.Proposal) (err error) {
 	if p.Guarded != nil {
 		p.Mutation, err = p.Guarded.GuardWithID(&p.ID)
 	}

@@ -6,12 +6,12 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -69,7 +69,7 @@ func TestOrdinaryWrites(t *testing.T) {
 		} {
 			m, err := store.EncodeTxn(c.steps)
 			assert.Equal(t, nil, err)
-			p := server.Proposal{Mutation: m, To: newWaiter(), Guarded: c.guarded}
+			p := api.Proposal{Mutation: m, To: api.NewWaiter(), Guarded: c.guarded}
 			assert.Equal(t, c.ordinary, n.isOrdinary(&p), c.name)
 			if !c.ordinary {
 				continue
@@ -84,6 +84,6 @@ func TestOrdinaryWrites(t *testing.T) {
 		n.life.advance(phaseRefusing)
 		m, err := store.EncodeSet("/a", nil, store.Clobber)
 		assert.Equal(t, nil, err)
-		assert.T(t, !n.isOrdinary(&server.Proposal{Mutation: m, To: newWaiter()}))
+		assert.T(t, !n.isOrdinary(&api.Proposal{Mutation: m, To: api.NewWaiter()}))
 	})
 }

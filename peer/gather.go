@@ -3,7 +3,7 @@ package peer
 import (
 	"time"
 
-	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/internal/api"
 )
 
 // maxGathered limits how many renewals are held back to be proposed together. More would save little,
@@ -13,18 +13,18 @@ const maxGathered = 64
 // gathered holds session renewals that are delayed so that they can be proposed together. They then
 // share the packets and wake-ups of consensus. Each still gets its own revision.
 type gathered struct {
-	proposals []server.Proposal
-	from      map[server.Completer]bool // the connections that have sent the proposals
-	due       time.Time                 // when the first of the proposals has to be released
-	timer     *time.Timer               // releases the proposals when they are due
+	proposals []api.Proposal
+	from      map[api.Completer]bool // the connections that have sent the proposals
+	due       time.Time              // when the first of the proposals has to be released
+	timer     *time.Timer            // releases the proposals when they are due
 }
 
 // gatherLocked keeps a write from the loop for up to p.MayWait. The wait ends at a multiple of that
 // time, so all nodes propose their renewals together.
-func (in *inbox) gatherLocked(p *server.Proposal) {
+func (in *inbox) gatherLocked(p *api.Proposal) {
 	g := &in.gathered
 	if g.timer == nil {
-		g.from = make(map[server.Completer]bool)
+		g.from = make(map[api.Completer]bool)
 		g.timer = time.AfterFunc(p.MayWait, in.releaseGathered)
 	}
 	now := time.Now()

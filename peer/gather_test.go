@@ -9,10 +9,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -53,29 +53,31 @@ func TestRenewalsAreGathered(t *testing.T) {
 		wait.Tick(t.Context(), 50*ms)
 		begun := time.Now()
 		m, _ := store.EncodeTxn([]store.Step{{Kind: store.Set, Path: "/ctl/sess/a", Rev: store.Clobber}})
-		_, err := n.Local.CommitGathered(t.Context(), nil, m, 50*ms)
+		w := api.NewWaiter()
+		n.Local.Propose([]api.Proposal{{Mutation: m, To: w, MayWait: 50 * ms}})
+		_, err := w.Await(t.Context())
 		assert.Equal(t, []any{nil, 50 * ms}, []any{err, time.Since(begun).Round(10 * ms)})
 	})
 }
 
 // Gathered writes keep their order, and none is left behind.
 func TestGatheredWritesAreReleased(t *testing.T) {
-	waiting := server.Proposal{To: new(counted), Tag: 1, MayWait: time.Hour}
+	waiting := api.Proposal{To: new(counted), Tag: 1, MayWait: time.Hour}
 	for name, release := range map[string]func(*inbox){
-		"next write": func(in *inbox) { in.addProposals([]server.Proposal{{To: waiting.To}}) },
+		"next write": func(in *inbox) { in.addProposals([]api.Proposal{{To: waiting.To}}) },
 		"end":        (*inbox).close,
 		"shorter wait": func(in *inbox) {
-			in.addProposals([]server.Proposal{{To: new(counted), MayWait: 1}})
+			in.addProposals([]api.Proposal{{To: new(counted), MayWait: 1}})
 			<-in.exec.wake
 		},
 		"limit": func(in *inbox) {
 			for range maxGathered - 1 {
-				in.addProposals([]server.Proposal{waiting})
+				in.addProposals([]api.Proposal{waiting})
 			}
 		},
 	} {
 		in := newInbox(newExecutor(nil))
-		in.addProposals([]server.Proposal{waiting})
+		in.addProposals([]api.Proposal{waiting})
 		assert.T(t, !in.exec.pending.Load(), name)
 		release(in)
 		var b batch

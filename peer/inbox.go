@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/peer/internal/wire"
-	"github.com/ha/doozer/server"
 )
 
 // maxUnread limits the bytes of frames, and of their decoded messages, that wait for the loop.
@@ -31,8 +31,8 @@ type inbox struct {
 type batch struct {
 	calls     []func(*loop)
 	arrivals  []arrival
-	proposals []server.Proposal
-	reads     []server.Reader
+	proposals []api.Proposal
+	reads     []api.Reader
 	saved     int64 // the revision that this node's journal has newly saved, or 0
 }
 
@@ -66,7 +66,7 @@ func (in *inbox) add(change func(*batch)) bool {
 // addProposals adds writes to the next batch, unless the inbox is closed. It holds back writes with
 // MayWait: see gatherLocked. The caller must schedule a turn, as after addReader, and can add more work
 // first.
-func (in *inbox) addProposals(ps []server.Proposal) bool {
+func (in *inbox) addProposals(ps []api.Proposal) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.closed {
@@ -89,7 +89,7 @@ func (in *inbox) addProposals(ps []server.Proposal) bool {
 	return true
 }
 
-func (in *inbox) addReader(r server.Reader) bool {
+func (in *inbox) addReader(r api.Reader) bool {
 	return in.add(func(b *batch) { b.reads = append(b.reads, r) })
 }
 

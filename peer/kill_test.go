@@ -89,7 +89,7 @@ func TestKill(t *testing.T) {
 			}
 
 			for _, r := range nodes {
-				assert.Equal(t, nil, r.node.CatchUp(t.Context()))
+				assert.Equal(t, nil, r.node.Sync(t.Context()))
 				for _, path := range acked {
 					assert.Equal(t, path, r.file(path))
 				}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -26,19 +26,19 @@ func TestLargeWritesThroughFollower(t *testing.T) {
 		b := start(t, testConfig(a.Started.Addr))
 		poll.Until(t, "b registered", func() bool { return a.file(ctl.NodeFile(b.ID, ctl.Addr)) != "" })
 		value := make([]byte, store.MaxValue)
-		var ps []server.Proposal
-		var ws []waiter
+		var ps []api.Proposal
+		var ws []api.Waiter
 		for i := range maxQueued/store.MaxValue + 4 {
 			mutation, err := store.EncodeSet(fmt.Sprint("/f", i), value, store.Missing)
 			assert.Equal(t, nil, err)
-			ws = append(ws, newWaiter())
-			ps = append(ps, server.Proposal{Mutation: mutation, To: ws[i]})
+			ws = append(ws, api.NewWaiter())
+			ps = append(ps, api.Proposal{Mutation: mutation, To: ws[i]})
 		}
 
 		b.instance.node.Propose(ps)
 		b.instance.node.Hurry()
 		for _, w := range ws {
-			_, err := w.await(t.Context())
+			_, err := w.Await(t.Context())
 			assert.Equal(t, nil, err)
 		}
 		for i := range ws {

@@ -22,8 +22,8 @@ import (
 
 var errNoLoad = errors.New("the node reports no client counts: it is waiting for its cluster")
 
-// clusterLoad returns the busiest clients of all nodes that answer.
-func (n *node) clusterLoad(request context.Context) *proto.Load {
+// Clients returns the busiest clients of all nodes that answer.
+func (n *node) Clients(request context.Context) *proto.Load {
 	ctx, cancel := context.WithCancel(n.life.ctx) // The node's context selects the network to dial on.
 	defer cancel()
 	defer context.AfterFunc(request, cancel)()

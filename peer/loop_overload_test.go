@@ -11,13 +11,12 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/load"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,9 +46,9 @@ func (p *pipeliner) Flush() {}
 
 // keep proposes until n are under way.
 func (p *pipeliner) keep(n int, to *node) {
-	var ps []server.Proposal
+	var ps []api.Proposal
 	for ; p.under < n; p.under++ {
-		ps = append(ps, server.Proposal{Mutation: p.mutation, To: p})
+		ps = append(ps, api.Proposal{Mutation: p.mutation, To: p})
 	}
 	to.Propose(ps)
 }
@@ -129,28 +128,31 @@ func TestSmallWritePassesLargeOnes(t *testing.T) {
 	})
 }
 
-// Writes over HTTP take turns by their authors, renewals go first, and the operator sees who waits.
+// Writes take turns by their authors, renewals go first, and the operator sees who waits.
 func TestLocalWritesInQueue(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := start(t, testConfig())
 		poll.Until(t, "it takes writes", func() bool { return n.file(ctl.NodeFile(n.ID, ctl.Writable)) == "true" })
-		local, ctx := &Local{node: n.node}, origin.WithAuthor(t.Context(), "batch@10.0.0.7")
+		propose := func(p api.Proposal) {
+			p.Author = "batch@10.0.0.7"
+			n.node.Propose([]api.Proposal{p})
+		}
 		session := mustSet(t, ctl.Sessions+"/s", string((&ctl.Session{Deadline: time.Now().Add(time.Minute)}).Text()))
-		assert.Equal(t, nil, first(local.Commit(ctx, session)))
+		assert.Equal(t, nil, first(apitest.Write(t.Context(), n.node, session)))
 		pauseLoops(t, n)
 		for range 5 {
 			large := mustSet(t, "/large", string(make([]byte, 1<<20)))
-			local.proposeAs(ctx, nil, server.Proposal{Mutation: large, To: newWaiter()})
+			propose(api.Proposal{Mutation: large, To: api.NewWaiter()})
 		}
-		small, renewal := newWaiter(), newWaiter()
-		local.proposeAs(ctx, nil, server.Proposal{Mutation: mustSet(t, "/small", ""), To: small})
-		local.proposeAs(ctx, nil, server.Proposal{Mutation: session, To: renewal})
+		small, renewal := api.NewWaiter(), api.NewWaiter()
+		propose(api.Proposal{Mutation: mustSet(t, "/small", ""), To: small})
+		propose(api.Proposal{Mutation: session, To: renewal, Renews: true})
 		n.loop.runOnce()
-		assert.T(t, (<-renewal).rev < (<-small).rev)
+		assert.T(t, (<-renewal).Rev < (<-small).Rev)
 
 		n.loop.upkept = 0
 		n.loop.tick()
-		rows := n.node.clusterLoad(ctx).Clients
+		rows := n.node.Clients(t.Context()).Clients
 		load.Sort(rows, "waiting")
 		assert.Equal(t, []any{"batch", "10.0.0.7", int64(4)}, []any{rows[0].User, rows[0].Addr, rows[0].Waiting})
 	})
@@ -171,10 +173,10 @@ func startDurable(t *testing.T) *running {
 }
 
 // proposeLarge proposes writes, each of which fills the first window.
-func proposeLarge(t *testing.T, n *running, count int) waiter {
+func proposeLarge(t *testing.T, n *running, count int) api.Waiter {
 	t.Helper()
-	answers, mutation := make(waiter, count), mustSet(t, "/large", string(make([]byte, 100_000)))
-	n.node.Propose(slices.Repeat([]server.Proposal{{Mutation: mutation, To: answers}}, count))
+	answers, mutation := make(api.Waiter, count), mustSet(t, "/large", string(make([]byte, 100_000)))
+	n.node.Propose(slices.Repeat([]api.Proposal{{Mutation: mutation, To: answers}}, count))
 	n.node.Hurry()
 	return answers
 }
@@ -187,7 +189,7 @@ func TestSavedWriteWakesTheLoop(t *testing.T) {
 		synctest.Wait()
 		assert.Equal(t, 1, len(answers))
 
-		n.node.durable.NoteSaved(n.ID, (<-answers).rev)
+		n.node.durable.NoteSaved(n.ID, (<-answers).Rev)
 		synctest.Wait()
 		assert.Equal(t, 1, len(answers))
 	})
@@ -199,11 +201,11 @@ func TestLoopRefusesOldWrites(t *testing.T) {
 		n := startDurable(t)
 		answers, begun := proposeLarge(t, n, 200), time.Now()
 		got := <-answers
-		for ; got.err == nil && time.Since(begun) < 30*time.Second; got = <-answers {
+		for ; got.Err == nil && time.Since(begun) < 30*time.Second; got = <-answers {
 			time.Sleep(time.Second)
-			n.node.durable.NoteSaved(n.ID, got.rev)
+			n.node.durable.NoteSaved(n.ID, got.Rev)
 		}
-		assert.Equal(t, api.ErrReadonly, got.err)
+		assert.Equal(t, api.ErrReadonly, got.Err)
 		assert.T(t, time.Since(begun) >= 15*time.Second, time.Since(begun))
 	})
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,21 +22,21 @@ func TestRefuseClients(t *testing.T) {
 		write := func(path, value string) error {
 			m, err := store.EncodeSet(path, []byte(value), client.Clobber)
 			assert.Equal(t, nil, err)
-			_, err = r.Local.Commit(t.Context(), m)
+			_, err = apitest.Write(t.Context(), r.Local, m)
 			return err
 		}
 		assert.Equal(t, nil, write(ctl.NodeFile(r.ID, ctl.Journal), "J1"))
 		r.node.life.advance(phaseRefusing)
 		for _, path := range []string{"/a", ctl.Saved + "/J1", ctl.NodeFile("X", ctl.Leaving)} {
 			err := write(path, "true")
-			assert.T(t, errors.Is(err, server.ErrReadonly), path, err)
+			assert.T(t, errors.Is(err, api.ErrReadonly), path, err)
 		}
 
 		r.node.life.phase.Store(int32(phaseServing))
 		_, err := r.node.WriteChecked(t.Context(), mustSet(t, ctl.Journals, "J1"))
 		assert.Equal(t, nil, err)
 		r.node.life.advance(phaseRefusing)
-		assert.T(t, errors.Is(write("/a", "1"), server.ErrReadonly))
+		assert.T(t, errors.Is(write("/a", "1"), api.ErrReadonly))
 		assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
 		assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))
 	})

@@ -23,9 +23,9 @@ func (in *instance) moveClients(ctx context.Context) {
 	defer in.node.life.advance(phaseRefusing)
 	in.server.StopAccepting() // A load balancer would send some of the clients back to this node.
 	var spread time.Duration
-	if handOver := &in.server.Limits().HandOver; in.node.hasOtherMembers() {
+	if handOver := &in.node.limits.HandOver; in.node.hasOtherMembers() {
 		end, _ := ctx.Deadline()
-		spread = in.server.Spread()
+		spread = in.node.Spread()
 		in.giveTurns(ctx, handOver, timeForTurns(time.Until(end)))
 		// A Go client that has just arrived waits for up to the earlier spread after its turn.
 		spread = min(spread, timeForTurns(time.Until(end)))
@@ -114,19 +114,8 @@ func (i *isolation) check(now, applied int64, hearsQuorum bool) bool {
 	return i.isStalled && now-i.since >= int64(isolatedAfter+i.spread())
 }
 
-// Sickness reports whether the node marks its answers as sick, and if so, the time over
-// which its clients should spread their moves to other nodes. A nil Local is not sick.
-func (l *Local) Sickness() (spread time.Duration, isSick bool) {
-	if l == nil || !l.node.sick.Load() {
-		return 0, false
-	}
-	return l.server.Spread(), true
-}
+// IsSick implements api.Node.
+func (n *node) IsSick() bool { return n.sick.Load() }
 
-// Spread returns the time over which the node's clients should spread their moves to other nodes.
-func (l *Local) Spread() time.Duration {
-	if l == nil {
-		return 0
-	}
-	return l.server.Spread()
-}
+// Spread implements api.Node.
+func (n *node) Spread() time.Duration { return n.limits.Spread(n.cfg.Keys != nil) }

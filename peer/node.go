@@ -34,7 +34,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// node connects the server, the links and the upkeep to the loop. It is a server.Node.
+// node connects the ports, the links and the upkeep to the loop. It is an api.Node.
 type node struct {
 	cfg *Config
 	me  *handshake.Identity
@@ -66,6 +66,7 @@ type node struct {
 	isAlone      atomic.Bool          // no other member has a link to this node
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
 	lost         ctl.LostRevs
+	limits       *api.Limits
 	users        rights.Users
 	audit        audit.Log
 	faults       atomic.Pointer[checkup.Faults] // the faults that checkMembers has found at other members
@@ -115,6 +116,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),
 		contacts:    newContacts(),
+		limits:      api.NewLimits(cfg.fittedLimits()),
 		trees:       compare.New(me, st, cfg.Log),
 		copies:      snapshot.NewCopies(now),
 		lost:        lineage.LostIn(st.View()), // Lost revisions change only in a recovery, which starts a new node.
@@ -185,7 +187,7 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		Store:    st,
 		Disks:    n.durable,
 		Wake:     func() { n.inbox.call(func(*loop) {}) },
-		MaxBytes: cfg.MaxBuffers,
+		MaxBytes: cfg.Limits.Buffers,
 
 		SessionBytes: n.census.BytesOf,
 	})
@@ -232,12 +234,12 @@ func (l *loop) openPollers() {
 func (n *node) ID() string { return n.me.ID }
 
 // Propose adds the writes that pass all gates to the inbox. The caller must call Hurry afterwards.
-func (n *node) Propose(ps []server.Proposal) { n.passGates(gateID, ps) }
+func (n *node) Propose(ps []api.Proposal) { n.passGates(gateID, ps) }
 
 // Read answers r at once if there is a read lease. Otherwise it asks the loop for a read point, and the
 // caller must call Hurry. For linearizability, the clock is read after the request has arrived, and the
 // store after the lease was checked.
-func (n *node) Read(r server.Reader) {
+func (n *node) Read(r api.Reader) {
 	now := n.now()
 	sampled := now%readsSampled == 0 // the last digits of the nanoseconds are random enough
 	if now < n.lease.Load() {

@@ -27,8 +27,8 @@ type otherJournals struct {
 
 // Journals returns the state of the journals at the other nodes, by node id, as of some seconds ago.
 // It never waits, so the first call after a pause returns none. The caller must not change the map.
-func (l *Local) Journals() map[string]*proto.OwnJournal {
-	n, known := l.node, &l.node.journals
+func (n *node) Journals() map[string]*proto.OwnJournal {
+	known := &n.journals
 	known.mu.Lock()
 	defer known.mu.Unlock()
 	age := time.Since(known.asked)

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/recovery"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -28,14 +27,14 @@ const (
 // goroutine.
 type parkedWrites struct {
 	mu      sync.Mutex
-	waiting []server.Proposal
+	waiting []api.Proposal
 	bytes   int
 	ended   bool // no further write is parked
 }
 
 // park takes a write, and returns false if there is no room, or after end. first reports whether no
 // other write waits.
-func (w *parkedWrites) park(p server.Proposal) (first, ok bool) {
+func (w *parkedWrites) park(p api.Proposal) (first, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ended || len(w.waiting) >= maxParkedWrites || w.bytes+len(p.Mutation) > maxParkedBytes {
@@ -47,7 +46,7 @@ func (w *parkedWrites) park(p server.Proposal) (first, ok bool) {
 }
 
 // takeAll returns all writes.
-func (w *parkedWrites) takeAll() (waiting []server.Proposal) {
+func (w *parkedWrites) takeAll() (waiting []api.Proposal) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	waiting, w.waiting, w.bytes = w.waiting, nil, 0
@@ -55,7 +54,7 @@ func (w *parkedWrites) takeAll() (waiting []server.Proposal) {
 }
 
 // end returns all writes, and takes no further ones.
-func (w *parkedWrites) end() (waiting []server.Proposal) {
+func (w *parkedWrites) end() (waiting []api.Proposal) {
 	w.mu.Lock()
 	w.ended = true
 	w.mu.Unlock()
@@ -66,7 +65,7 @@ func (w *parkedWrites) end() (waiting []server.Proposal) {
 // membership/format.go.
 
 // awaitFormat parks a write that needs a higher format than the tree has.
-func (n *node) awaitFormat(p *server.Proposal) error {
+func (n *node) awaitFormat(p *api.Proposal) error {
 	now := n.st.View().Format()
 	if now >= store.Format {
 		return nil
@@ -129,7 +128,7 @@ func (n *node) raiseFormat(format int) {
 		return
 	}
 	if err != nil {
-		ps = slices.DeleteFunc(ps, func(p server.Proposal) bool {
+		ps = slices.DeleteFunc(ps, func(p api.Proposal) bool {
 			refused := formatFor(p.Mutation) == format
 			if refused {
 				completeNow(&p, 0, err)
@@ -144,7 +143,7 @@ func (n *node) raiseFormat(format int) {
 // takeMemberChange carries out a write that package membership refuses or adds steps to, such as a
 // change of the lease, or of the members while recovery is on. That happens in a goroutine, because the
 // change may have to wait for the journals.
-func (n *node) takeMemberChange(p *server.Proposal) error {
+func (n *node) takeMemberChange(p *api.Proposal) error {
 	if !n.members.IsGuarded(p.Mutation) {
 		return nil
 	}
@@ -165,7 +164,7 @@ func (n *node) takeMemberChange(p *server.Proposal) error {
 // changeMembers carries out one change of the members. gateRights has allowed it. It can take seconds,
 // and the client can lose its permissions meanwhile. So each attempt begins with the check of the user's
 // file, as all writes of users do.
-func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
+func (n *node) changeMembers(p *api.Proposal) (rev int64, err error) {
 	mutation := p.Mutation
 	if p.Guarded != nil {
 		// Guard does not add the write's id. The id records which steps of the transaction are the client's
@@ -199,7 +198,7 @@ func (n *node) changeMembers(p *server.Proposal) (rev int64, err error) {
 // client only waits longer.
 
 // awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
-func (n *node) awaitGrants(p *server.Proposal) error {
+func (n *node) awaitGrants(p *api.Proposal) error {
 	if n.granting.Load() {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
@@ -185,7 +186,7 @@ func openInstance(
 		}
 	}()
 
-	var started atomic.Pointer[server.Server]
+	var started atomic.Pointer[api.Limits]
 	if cfg.Keys != nil {
 		in.tlsErrors.To = cfg.Log
 		l = listenTLS(l, &cfg, &started, &in.tlsErrors)
@@ -213,8 +214,9 @@ func openInstance(
 	n.unconfirmed.Store(in.start.Unconfirmed)
 	in.past = past.New(n.st, cfg.OldFiles)
 	in.server, err = server.New(in.serverConfig(&cfg, me.Journal))
-	in.loop.isolation.spread = in.server.Spread
-	started.Store(in.server)
+	in.loop.isolation.spread = n.Spread
+	started.Store(n.limits)
+	cfg.warnFewFiles()
 	return in, err
 }
 
@@ -222,39 +224,26 @@ func openInstance(
 // node's journal.
 func (in *instance) serverConfig(cfg *Config, journal string) server.Config {
 	n := in.node
-	srv := server.Config{
+	return server.Config{
 		Node:    n,
 		Store:   n.st,
 		Log:     cfg.Log,
 		Warn:    n.remoteErrors.Warn,
-		Audit:   &n.audit,
-		Clients: n.clusterLoad,
 		Peer:    n.acceptPeer,
 		Pollers: n.pollers,
-		HasTLS:  cfg.Keys != nil,
-		Sick:    &n.sick,
 
 		Congested: &n.congested,
-		TakesIDs:  true,
-		Status:    n.Status,
-		Sync:      n.CatchUp,
 		Closed:    n.reasonClosed,
 		Journal:   journal,
 		Secrets:   cfg.Secrets,
-		Users:     &n.users,
 		Counts:    &n.counts,
-		Durable:   n.durable,
 		Saved:     n.noteSaved,
 		Feed:      &n.feed,
 		Past:      in.past,
-		Wall:      n.wall,
 
 		JournalWrongUpTo: in.start.WrongUpTo,
 		JournalDiscards:  in.start.Discards,
 	}
-
-	cfg.limitConns(&srv)
-	return srv
 }
 
 // dialableAddr returns the address at which others reach a node: the advertised one, or the
@@ -295,7 +284,7 @@ func (in *instance) serve(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		n.life.startLeaving()
-		in.server.Limits().HandOver.Expect()
+		in.node.limits.HandOver.Expect()
 		n.members.Leave(n.life.ctx, in.moveClients) // hands over the slot, and then the clients
 	case err = <-served:
 	case err = <-n.life.failed:
@@ -403,10 +392,10 @@ func (in *instance) announceReady() {
 			Cluster: n.me.Cluster,
 			Addr:    n.me.Addr,
 			Store:   n.st,
-			Local:   &Local{n, in.server},
+			Local:   n,
 			Past:    in.past,
 			Counts:  &n.counts,
-			Bulk:    in.server.Bulk(),
+			Warn:    n.remoteErrors.Warn,
 			Joined:  n.members.Joined(),
 		})
 	}

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 )
 
 // openPort listens at cfg.Addr. A node that gives up its cluster leaves the port open for the node
@@ -79,17 +77,17 @@ func (cfg *Config) checkCertificate(addr string) error {
 	return cfg.Keys.At(host)
 }
 
-// listenTLS wraps l with TLS. Handshakes in progress count against the server's limit on connections.
-// Until started holds a server, which needs a tree, they may use the whole limit.
+// listenTLS wraps l with TLS. Handshakes in progress count against the limit on connections.
+// Until started holds the limits of a node, which needs a tree, they may use the whole limit.
 func listenTLS(
-	l net.Listener, cfg *Config, started *atomic.Pointer[server.Server], log *handshake.LimitedLog,
+	l net.Listener, cfg *Config, started *atomic.Pointer[api.Limits], log *handshake.LimitedLog,
 ) net.Listener {
-	clients, strangers := connLimits(api.OpenFiles(), cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
+	most := cfg.fittedLimits()
 	limit := func() int {
 		if s := started.Load(); s != nil {
 			return s.Room()
 		}
-		return clients + strangers
+		return most.Clients + most.Strangers
 	}
 
 	return cfg.Keys.Listen(l, cfg.ClientKeys, limit, func(from net.Addr, reason error) {
@@ -102,10 +100,6 @@ func listenTLS(
 			"client", from, "audit", "tls-failed", "port", load.TCP)
 	})
 }
-
-// maxStrangers is how many connections may be open, beyond the limit for clients, before it is
-// known whether a client or a node opened them.
-const maxStrangers = 1024
 
 // These are the numbers of file descriptors that clients must leave free, however few the process may
 // open. A client that cannot connect uses another node. A member that cannot connect is lost to the
@@ -123,18 +117,20 @@ const (
 // is for other nodes, the web page, and snapshots.
 func connLimits(files, clients int) (most, strangers int) {
 	left := files - ownFiles - peerFiles - hostFiles - api.PageFiles(files) - api.SpareFiles(files)
-	return min(clients, max(1, min(files/4*3, left))), min(maxStrangers, max(1, files/16))
+	return min(clients, max(1, min(files/4*3, left))), min(api.DefaultStrangers, max(1, files/16))
 }
 
-// limitConns sets the limits for connections in the server's configuration. It logs a warning if
-// fewer clients are possible than were configured.
-func (cfg *Config) limitConns(srv *server.Config) {
-	files := api.OpenFiles()
-	srv.MaxClients, srv.MaxStrangers = connLimits(files, cmp.Or(cfg.MaxClients, server.DefaultMaxClients))
-	srv.MaxBulk, srv.MaxUnread = cfg.MaxBuffers, cfg.MaxBuffers
-	srv.MaxHostClients, srv.MaxAllStreams = cfg.MaxHostClients, cfg.MaxWatches
-	if srv.MaxClients < cfg.MaxClients {
+// fittedLimits returns the node's limits, with no more connections than the open files allow.
+func (cfg *Config) fittedLimits() api.LimitsConfig {
+	most := cfg.Limits.WithDefaults()
+	most.Clients, most.Strangers = connLimits(api.OpenFiles(), most.Clients)
+	return most
+}
+
+// warnFewFiles logs a warning if fewer clients are possible than were configured.
+func (cfg *Config) warnFewFiles() {
+	if clients := cfg.fittedLimits().Clients; clients < cfg.Limits.Clients {
 		cfg.Log.Warn("the limit on open files allows fewer clients than configured: raise it (ulimit -n, LimitNOFILE=)",
-			"clients", srv.MaxClients, "not", fmt.Sprint(cfg.MaxClients), "files", files)
+			"clients", clients, "not", fmt.Sprint(cfg.Limits.Clients), "files", api.OpenFiles())
 	}
 }

@@ -6,24 +6,23 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/peer/internal/handles"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/server/tally"
 )
 
 // openReads holds the linearizable reads that wait for consensus to confirm that this node's tree is
 // current.
 type openReads struct {
-	batches handles.Table[[]server.Reader]
-	spare   [][]server.Reader // empty buffers
+	batches handles.Table[[]api.Reader]
+	spare   [][]api.Reader // empty buffers
 	answers *answers
 }
 
 // begin asks consensus for one read point, which all reads of the turn share.
-func (o *openReads) begin(now int64, rs []server.Reader, m *consensus.Machine) {
+func (o *openReads) begin(now int64, rs []api.Reader, m *consensus.Machine) {
 	if len(rs) == 0 {
 		return
 	}
-	var buf []server.Reader
+	var buf []api.Reader
 	if n := len(o.spare); n > 0 {
 		buf, o.spare = o.spare[n-1], o.spare[:n-1]
 	}
@@ -40,14 +39,14 @@ func (o *openReads) finish(d *consensus.Done) {
 }
 
 // end answers all reads because the node ends. rest are those that no turn has taken.
-func (o *openReads) end(rest []server.Reader) {
+func (o *openReads) end(rest []api.Reader) {
 	for _, rs := range o.batches.Slots() {
 		o.answer(rs, api.ErrNoQuorum)
 	}
 	o.answer(rest, api.ErrNoQuorum)
 }
 
-func (o *openReads) answer(rs []server.Reader, err error) {
+func (o *openReads) answer(rs []api.Reader, err error) {
 	for _, r := range rs {
 		r.ReadReady(err)
 		o.answers.markForFlush(r)
@@ -63,7 +62,7 @@ const readsSampled = 8
 
 // timedReader measures how long a batch of reads waits for its read point and its answers.
 type timedReader struct {
-	server.Reader
+	api.Reader
 	since int64
 	now   func() int64
 	times *tally.Histogram
@@ -76,8 +75,8 @@ func (r *timedReader) ReadReady(err error) {
 }
 
 // ReadCurrent answers the reads that need no read point.
-func (r *timedReader) ReadCurrent(files server.CurrentFiles) (done bool) {
-	reader, ok := r.Reader.(server.FileReader)
+func (r *timedReader) ReadCurrent(files api.CurrentFiles) (done bool) {
+	reader, ok := r.Reader.(api.FileReader)
 	if !ok || !reader.ReadCurrent(files) {
 		return false
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
@@ -27,7 +28,6 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -62,7 +62,7 @@ func newJournalHosts(t *testing.T, n int) (hosts []*journalHost) {
 
 		h.cfg.Addr, h.cfg.Recover, h.cfg.Log = addr, t.TempDir(), slog.New(slog.NewTextHandler(&h.logs, nil))
 		h.cfg.Ready = func(s Started) { h.served <- s }
-		h.cfg.Waiting = func(whom string) { h.waits <- whom }
+		h.cfg.Waiting = func(why proto.Wait) { h.waits <- why.For }
 		h.cfg.GivesUp = func(why error) { h.gaveUp <- why }
 		var err error
 		h.journal, err = journal.CreateID(h.cfg.Recover, 0o700)
@@ -420,10 +420,10 @@ func TestParkedGrants(t *testing.T) {
 	set := func(path, value string) { // as the members do
 		m, err := store.EncodeSet(path, []byte(value), client.Clobber)
 		assert.Equal(t, nil, err)
-		w := newWaiter()
-		assert.T(t, r.node.inbox.addProposals([]server.Proposal{{Mutation: m, To: w}}))
+		w := api.NewWaiter()
+		assert.T(t, r.node.inbox.addProposals([]api.Proposal{{Mutation: m, To: w}}))
 		r.node.Hurry()
-		_, err = w.await(t.Context())
+		_, err = w.Await(t.Context())
 		assert.Equal(t, nil, err)
 	}
 	set(ctl.Begun, "OLDER "+id+" 1 serving")

@@ -7,8 +7,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -18,7 +19,7 @@ func TestLocal(t *testing.T) {
 		set := func(r *running, value string, rev int64) (int64, error) {
 			mutation, err := store.EncodeSet("/x", []byte(value), rev)
 			assert.Equal(t, nil, err)
-			return r.Local.Commit(t.Context(), mutation)
+			return apitest.Write(t.Context(), r.Local, mutation)
 		}
 		first, err := set(nodes[0], "one", store.Missing)
 		assert.Equal(t, nil, err)
@@ -40,6 +41,6 @@ func TestLocal(t *testing.T) {
 		nodes[1].kill(t)
 		time.Sleep(3 * time.Second)
 		_, err = set(nodes[2], "alone", store.Clobber)
-		assert.Equal(t, server.ErrReadonly, err)
+		assert.Equal(t, api.ErrReadonly, err)
 	})
 }

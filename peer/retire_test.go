@@ -8,6 +8,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -28,7 +29,7 @@ func TestStoppedMemberRefusesLocalWrites(t *testing.T) {
 		stopped.stop()
 		for err == nil {
 			hadStopped := registry.HasStopped(stopped.Store.View(), stopped.ID)
-			_, err = stopped.Local.Commit(t.Context(), mutation)
+			_, err = apitest.Write(t.Context(), stopped.Local, mutation)
 			assert.T(t, err != nil || !hadStopped, "a write was acknowledged after the node's last one")
 			time.Sleep(time.Millisecond)
 		}

@@ -274,7 +274,7 @@ func TestSeedsSecured(t *testing.T) {
 		stranger.Secrets = secrets(t, "other", "")
 		stranger.Log = slog.New(slog.DiscardHandler)
 		waits := make(chan string, 100)
-		stranger.Waiting = func(whom string) { waits <- whom }
+		stranger.Waiting = func(why proto.Wait) { waits <- why.For }
 		ctx, stop := context.WithCancel(virtual.Context(t))
 		ended := make(chan error, 1)
 		go func() { ended <- Run(ctx, stranger) }()

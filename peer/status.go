@@ -39,6 +39,7 @@ func (n *node) Status(ctx context.Context) (*proto.Status, error) {
 	if !s.Member {
 		s.Recovery.Spare = n.members.Reason()
 	}
+	api.AddUsage(s, n.st, n.limits)
 	return s, nil
 }
 

@@ -4,8 +4,8 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -60,7 +60,7 @@ func (u *unappliedFiles) leavesAlone(v store.View, path string) bool {
 }
 
 // IsCurrent reports whether this turn may answer a read of the file at path at once, because no
-// unapplied write can change that file. It implements server.CurrentFiles.
+// unapplied write can change that file. It implements api.CurrentFiles.
 func (l *loop) IsCurrent(path string) bool {
 	u := &l.unapplied
 	if !u.filled {
@@ -78,8 +78,8 @@ func (l *loop) answerCurrentReads() {
 	}
 	l.machine.NoteReads(l.now)
 	l.unapplied.filled = false
-	l.batch.reads = slices.DeleteFunc(l.batch.reads, func(r server.Reader) bool {
-		files, ok := r.(server.FileReader)
+	l.batch.reads = slices.DeleteFunc(l.batch.reads, func(r api.Reader) bool {
+		files, ok := r.(api.FileReader)
 		if !ok {
 			return false
 		}

@@ -8,9 +8,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -19,10 +20,10 @@ func (r *running) writeUnchecked(t *testing.T, path, value string) {
 	t.Helper()
 	m, err := store.EncodeSet(path, []byte(value), store.Clobber)
 	assert.Equal(t, nil, err)
-	w := newWaiter()
-	assert.T(t, r.Local.node.inbox.addProposals([]server.Proposal{{Mutation: m, To: w}}))
+	w := api.NewWaiter()
+	assert.T(t, r.Local.node.inbox.addProposals([]api.Proposal{{Mutation: m, To: w}}))
 	r.Local.node.Hurry()
-	_, err = w.await(t.Context())
+	_, err = w.Await(t.Context())
 	assert.Equal(t, nil, err)
 }
 
@@ -57,7 +58,7 @@ func TestRefusesWrongValues(t *testing.T) {
 			},
 			"own process": func() error {
 				m, _ := store.EncodeSet("/ctl/quota/a", []byte("10gigs"), store.Clobber)
-				_, err := r.Local.Commit(t.Context(), m)
+				_, err := apitest.Write(t.Context(), r.Local, m)
 				return err
 			},
 		} {

@@ -203,6 +203,7 @@ func TestWrongSecretIsNoted(t *testing.T) {
 	lines := make(chan string, 3)
 	h := startFilledWith(t, func(cfg *Config) {
 		cfg.Secrets, cfg.Warn = secrets, func(msg string, args ...any) { lines <- fmt.Sprint(msg, args) }
+		nodeOf(cfg).AuditLog.Warn = cfg.Warn
 	})
 	c := dial(t, h)
 	c.send(a(present).value("rw"), a(present).value("guess"))

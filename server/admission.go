@@ -15,30 +15,6 @@ import (
 // takes the right secret. It may also turn out to be another node. api.Limits decides which
 // connections the node accepts, and which of them it closes when there are too many.
 
-// newLimits returns the limits of a node, including the connections and watches reserved for HTTP.
-func newLimits(cfg *Config) *api.Limits {
-	files := api.OpenFiles()
-	return api.NewLimits(api.LimitsConfig{
-		Clients:     cfg.MaxClients,
-		HostClients: cfg.MaxHostClients,
-		Watches:     cfg.MaxAllStreams,
-		Unread:      cfg.MaxUnread,
-		ConnWatches: cfg.MaxStreams,
-		Strangers:   cfg.MaxStrangers,
-		Requests:    api.PageFiles(files),
-		Waits:       api.HTTPWatches,
-		Spare:       api.SpareFiles(files),
-		Pages:       api.SpareFiles(files) / 4,
-	})
-}
-
-// Limits returns the limits on clients and watches, to share them with the node's server for HTTP.
-func (s *Server) Limits() *api.Limits { return s.limits }
-
-// Room returns how many more connections the server takes at the moment, for callers that accept them
-// one by one. It is never 0, since the oldest pending connection can be closed for a new one.
-func (s *Server) Room() int { return s.limits.Room() }
-
 // Evict implements api.Pending.
 func (c *conn) Evict() {
 	c.cfg.Counts.Ended.Crowded.Add(1)
@@ -54,7 +30,7 @@ func (s *Server) admit(c *conn) error {
 	switch {
 	case remote.IsLoopback() || remote == local:
 		standing = api.Local
-	case s.limits.Usage().Clients >= s.cfg.MaxClients && s.hasNodeAt(remote):
+	case s.limits.Usage().Clients >= s.limits.Most().Clients && s.hasNodeAt(remote):
 		standing = api.AtPeer
 	case c.presentsClusterSecret():
 		standing = api.HasSecret
@@ -131,7 +107,7 @@ func (c *conn) identify(frame []byte) error {
 
 	level := c.level
 	if c.call.Verb == proto.Request_ACCESS {
-		who, _ := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
+		who, _ := c.cfg.Secrets.Identify(c.cfg.Node.Users(), c.call.Value)
 		level = max(level, access.LevelOf(who.User()))
 	}
 	if level < access.Read {

@@ -38,7 +38,7 @@ func (h *testServer) expectPending(t *testing.T, n int) {
 // A full node refuses the next client, and ends its connection. It continues to serve the others,
 // and takes new clients when some have left.
 func TestFullNodeSaysSo(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxClients = 2 })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Clients = 2 })
 	var there []*client
 	for range 2 + localReserve { // the tests are on the node's machine
 		c := dial(t, h)
@@ -70,7 +70,7 @@ func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 func TestFullNodeAdmitsSecretAndPeers(t *testing.T) {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.Secrets = 1, secrets })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Clients, cfg.Secrets = 1, secrets })
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	defer l.Close()
@@ -96,7 +96,7 @@ func TestFullNodeAdmitsSecretAndPeers(t *testing.T) {
 func TestStrangersTakeNoPlace(t *testing.T) {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.Secrets = 1, secrets })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Clients, cfg.Secrets = 1, secrets })
 	for range 3 * localReserve {
 		dial(t, h).rest()
 	}
@@ -129,7 +129,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 
 	guests := make(chan guest)
 	h := start(t, func(cfg *Config) {
-		cfg.MaxClients, cfg.MaxStrangers = 1, 10
+		nodeOf(cfg).Most.Clients, nodeOf(cfg).Most.Strangers = 1, 10
 		cfg.Peer = func(c *proto.Conn, _ *proto.Request, sure func()) {
 			guests <- guest{c, sure}
 			_ = c.Read() // returns when the connection ends
@@ -163,7 +163,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 
 // The watches of all clients have a common limit.
 func TestStreamsInAll(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxAllStreams = 3 })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Watches = 3 })
 	one, two := dial(t, h), dial(t, h)
 	one.send(a(watch).tag(1).path("/**"), a(wait).tag(2).path("/**").rev(100), a(get).tag(3).path("/a").rev(100))
 	poll.Until(t, "all three count", func() bool { return h.srv.limits.Usage().Watches == 3 })
@@ -183,7 +183,7 @@ func TestStreamsInAll(t *testing.T) {
 
 // Watches keep out neither the node's journal nor the renewal of a session.
 func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
-	h := startWithJournal(t, func(cfg *Config) { cfg.MaxAllStreams = 1 })
+	h := startWithJournal(t, func(cfg *Config) { nodeOf(cfg).Most.Watches = 1 })
 	assert.Equal(t, nil, h.srv.limits.BeginWait(new(api.Request)))
 
 	tool := dial(t, h)
@@ -204,7 +204,7 @@ func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
 // The clients of one address have a limit of their own.
 func TestClientsOfOneHost(t *testing.T) {
 	testenv.NeedsLoopbackRange(t)
-	h := start(t, func(cfg *Config) { cfg.MaxHostClients = 2 })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.HostClients = 2 })
 	from := func(ip string) *client {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
 		nc, err := d.DialContext(t.Context(), "tcp", h.addr)
@@ -242,7 +242,7 @@ func TestHostOf(t *testing.T) {
 // The maximum number of clients can connect at the same time, as happens after the failure of
 // another node. None of them is closed before its first request.
 func TestClientsComeAtOnce(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxClients, cfg.MaxStrangers = 200, 1 })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Clients, nodeOf(cfg).Most.Strangers = 200, 1 })
 	var all []*client
 	for range 200 {
 		all = append(all, dial(t, h))

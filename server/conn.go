@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -38,7 +39,7 @@ type conn struct {
 	// Only the goroutine that reads the connection uses this group of fields. The first three hold the
 	// current request, and the writes and reads of the current batch.
 	call       proto.Call
-	proposals  []Proposal
+	proposals  []api.Proposal
 	reads      *readBatch
 	counted    verbRun
 	first      bool           // nothing was read yet
@@ -50,13 +51,13 @@ type conn struct {
 	level      access.Level   // level decides which verbs the client may use, unless it is a named user: see allows.
 	open       bool           // Config.Closed, which refuses clients until the node is ready, no longer applies.
 	author     string         // the author recorded with the client's changes
-	fields     []byte         // a reusable buffer for changeFields
+	fields     []byte         // a reusable buffer for the fields of changes
 	renewed    time.Time      // when the latest renewal of a session arrived
 
 	live *sync.WaitGroup // counts the connection until it has ended
 
 	// The server's mutex protects admitted.
-	admitted bool // The connection counts toward Config.MaxClients.
+	admitted bool // The connection counts toward the limit on clients.
 
 	mu       sync.Mutex
 	room     sync.Cond // signaled when the requests may be below the limits again, and on close
@@ -94,14 +95,14 @@ func newConn(srv *Server, nc net.Conn) *conn {
 	c := &conn{
 		srv:     srv,
 		cfg:     cfg,
-		scratch: scratch{store: cfg.Store, nodeSick: cfg.Sick},
+		scratch: scratch{store: cfg.Store, node: cfg.Node},
 		first:   true, pending: true, open: cfg.Closed == nil, live: &srv.live,
 		debug: cfg.Log.Enabled(context.Background(), slog.LevelDebug),
 	}
 
 	c.pc = proto.NewConn(nc, proto.ConnConfig{
 		MaxOutput: cfg.MaxOutput,
-		Bulk:      &srv.bulk,
+		Bulk:      &srv.limits.Bulk,
 		Traffic:   &cfg.Counts.Clients,
 		Own:       &c.meter.Traffic,
 	})

@@ -245,7 +245,7 @@ func TestHalfRequests(t *testing.T) {
 
 // reaperFor returns a reaper that allows so many unread bytes. The server's own one allows more.
 func (h *testServer) reaperFor(unread int) reaper {
-	return reaper{srv: h.srv, limits: api.NewLimits(api.LimitsConfig{Unread: unread}), samples: map[*conn]connSample{}}
+	return reaper{srv: h.srv, limits: api.NewLimits(api.LimitsConfig{Buffers: unread}), samples: map[*conn]connSample{}}
 }
 
 // When unread responses fill the memory, the server ends connections whose clients do not read.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
@@ -40,13 +41,13 @@ func TestErrorsAndBytesAreCounted(t *testing.T) {
 	c.send(a(proto.Request_SET).tag(1).path("/a").rev(-1), a(proto.Request_SET).tag(1).path("/a").rev(-1))
 	c.recv()
 	c.recv()
-	for _, err := range []error{ErrOutcomeUnknown, ErrReadonly, ErrReadonly, &store.QuotaError{}} {
+	for _, err := range []error{api.ErrOutcomeUnknown, api.ErrReadonly, api.ErrReadonly, &store.QuotaError{}} {
 		h.node.set(func() { h.node.failWith = err })
 		c.send(a(proto.Request_DEL).path("/a").rev(-1))
 		c.recv()
 	}
 
-	h.node.set(func() { h.node.failWith = ErrNoQuorum })
+	h.node.set(func() { h.node.failWith = api.ErrNoQuorum })
 	c.send(a(proto.Request_GET).path("/a"))
 	c.recv()
 	h.node.set(func() { h.node.failWith = nil })

@@ -2,8 +2,8 @@
 // answers reads from the store, and hands writes to the node, which agrees on them with the other
 // members. Clients of 2011 and of 2012 use the same port: the form of a request shows which one it is.
 //
-// What a request means over both TCP and HTTP is in package internal/api: errors, the steps of sessions,
-// the limits on watches, and when an answer waits for the disks.
+// What a request means over both TCP and HTTP is in package internal/api: the rules of a write, errors,
+// the steps of sessions, the limits on watches, and when an answer waits for the disks.
 //
 // The journal writer is the process that saves the node's changes to disk. It receives them as a client
 // of this server (journal_feed.go).
@@ -37,7 +37,7 @@
 // # Admission
 //
 // Every connection begins as a pending one. It becomes a client with its first request, or with the
-// right secret if reads need one, or it proves to be a node. Only clients count towards MaxClients
+// right secret if reads need one, or it proves to be a node. Only clients count towards the limit
 // (admission.go).
 //
 // # Ends of connections
@@ -53,7 +53,7 @@
 //
 // What the client may do with single files depends on its rights.Login. Reads and watches are answered
 // from what package sight shows (read.go, watch.go), by the rules at the time of the answer. The node
-// checks writes: see Proposal.Guarded. Writes that another node forwards are not checked again: that
+// checks writes: see api.Proposal.Guarded. Writes that another node forwards are not checked again: that
 // node has proved its identity, and has checked its client.
 //
 // Refusals go to the audit log (refusals.go).
@@ -66,7 +66,7 @@
 // # Old clients
 //
 // Clients of the Doozer of 2011 and of 2012 work on the same port. Where they differ, the form of the
-// request decides (compat.go):
+// request decides (listForm in read.go):
 //
 //   - GETDIR and WALK with an offset and no limit are of 2012, and return one entry, or RANGE outside
 //     the list. Others are of 2011, and return a stream: an offset below 0 counts as 0, and past the end

@@ -27,15 +27,14 @@ type delayedWrite struct {
 	limit time.Duration // the write's total latency if it is answered at its deadline
 }
 
-// delayWriteLocked delays the answer to a write that used revision rev if the answer has to wait for the
-// disks, and reports whether it did. If err is not nil, the store has refused the write. took is the
-// write's latency so far.
-func (c *conn) delayWriteLocked(i int32, rev int64, err error, now time.Time, took time.Duration) bool {
+// delayWriteLocked delays the answer to a write if the answer has to wait for the disks, and reports
+// whether it did. took is the write's latency so far.
+func (c *conn) delayWriteLocked(i int32, o *api.Outcome, now time.Time, took time.Duration) bool {
 	s := &c.requests.all[i]
 	if c.closed || s.silent {
 		return false
 	}
-	wait, waits := api.BeginDiskWait(c.cfg.Durable, s.need, rev, err, now)
+	wait, waits := api.BeginDiskWait(c.srv.durable, o, now)
 	if !waits {
 		return false
 	}
@@ -48,7 +47,7 @@ func (c *conn) delayWriteLocked(i int32, rev int64, err error, now time.Time, to
 		at--
 	}
 
-	h.writes = slices.Insert(h.writes, at, delayedWrite{DiskWait: wait, slot: i, limit: took + c.cfg.Durable.WriteLimit})
+	h.writes = slices.Insert(h.writes, at, delayedWrite{DiskWait: wait, slot: i, limit: took + c.srv.durable.WriteLimit})
 	if at == 0 {
 		c.answerDurableLocked()
 	}
@@ -66,7 +65,7 @@ func (c *conn) answerDurable() {
 // answerDurableLocked answers the delayed writes that need not wait any longer, and has the tracker
 // wake the connection for the next one.
 func (c *conn) answerDurableLocked() {
-	h, t := &c.delayed, c.cfg.Durable
+	h, t := &c.delayed, c.srv.durable
 	t.Remove(&h.waiter)
 	var now time.Time // read once for all answers
 	for {
@@ -163,5 +162,5 @@ func (c *conn) dropDelayedWritesLocked() {
 		return
 	}
 	h.limit.Stop()
-	c.cfg.Durable.Remove(&h.waiter)
+	c.srv.durable.Remove(&h.waiter)
 }

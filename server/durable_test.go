@@ -22,15 +22,15 @@ const testJournal = ctl.Saved + "/J1"
 // with save. The store is at revision 2.
 func startWithJournal(t *testing.T, change func(*Config)) *testServer {
 	h := &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}
-	h.node.disks = durable.New(h.node.store, func(v store.View) durable.Rule {
+	h.node.Disks = durable.New(h.node.store, func(v store.View) durable.Rule {
 		saved, _ := v.Get(testJournal)
 		rev, _ := strconv.ParseInt(string(saved), 10, 64)
 		return func(map[string]int64) int64 { return rev }
 	})
 
-	h.node.disks.ReadLimit, h.node.disks.WriteLimit = patience, patience // a test can take that long to report
+	h.node.Disks.ReadLimit, h.node.Disks.WriteLimit = patience, patience // a test can take that long to report
 	h.listen(t, func(cfg *Config) {
-		cfg.Durable, cfg.Journal = h.node.disks, "J1"
+		nodeOf(cfg).Disks, cfg.Journal = h.node.Disks, "J1"
 		if change != nil {
 			change(cfg)
 		}
@@ -53,7 +53,7 @@ func TestDurableNeedsJournals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := start(t, func(cfg *Config) {
 				if disks {
-					cfg.Durable = durable.New(cfg.Store, func(store.View) durable.Rule {
+					nodeOf(cfg).Disks = durable.New(cfg.Store, func(store.View) durable.Rule {
 						return func(map[string]int64) int64 { return 0 }
 					})
 				}
@@ -110,7 +110,7 @@ func TestDurableWithoutChange(t *testing.T) {
 //
 // Promise: not-durable-timeout
 func TestNotDurableInTime(t *testing.T) {
-	h := startWithJournal(t, func(cfg *Config) { cfg.Durable.WriteLimit = 50 * time.Millisecond })
+	h := startWithJournal(t, func(cfg *Config) { nodeOf(cfg).Disks.WriteLimit = 50 * time.Millisecond })
 	c := dial(t, h)
 	for rev := int64(3); rev < 6; rev++ {
 		c.send(a(write).path("/a").rev(-1).durable())
@@ -192,7 +192,7 @@ func TestDurableByDefault(t *testing.T) {
 
 // A read fails if the last change of its file does not become durable in time.
 func TestReadOfChangeThatIsNotDurable(t *testing.T) {
-	h := startWithJournal(t, func(cfg *Config) { cfg.Durable.ReadLimit = 50 * time.Millisecond })
+	h := startWithJournal(t, func(cfg *Config) { nodeOf(cfg).Disks.ReadLimit = 50 * time.Millisecond })
 	c := dial(t, h)
 	h.node.write(t, set(t, ctl.Durable, "true"))
 	h.save(t, 3)
@@ -273,7 +273,7 @@ func TestSessionsAreDurable(t *testing.T) {
 
 // A page has the latest change of its directory, also of files that its glob does not match.
 func TestPageShowsDurableChangeOfDirectory(t *testing.T) {
-	h := startWithJournal(t, func(cfg *Config) { cfg.Durable.ReadLimit = time.Millisecond })
+	h := startWithJournal(t, func(cfg *Config) { nodeOf(cfg).Disks.ReadLimit = time.Millisecond })
 	h.node.write(t, set(t, ctl.Durable, "true"))
 	h.save(t, 3)
 	h.node.write(t, set(t, "/d/b", "")) // revision 5

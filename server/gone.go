@@ -20,7 +20,7 @@ func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Logi
 	}
 	all, began := c.cfg.Store.View(), time.Now()
 	for _, top := range services.RecordDirs() {
-		if _, err := c.cfg.Durable.AwaitView(ctx, all, top+q.Path, began); err != nil {
+		if _, err := c.srv.durable.AwaitView(ctx, all, top+q.Path, began); err != nil {
 			return nil, err
 		}
 	}
@@ -29,6 +29,6 @@ func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Logi
 	if err := v.CheckPath(q.Path); err != nil {
 		return nil, err
 	}
-	list := c.cfg.Past.GoneInstances(v, past.GoneQuery{GoneFilter: *q.Gone, Path: q.Path, Now: c.cfg.Wall.Time()})
+	list := c.cfg.Past.GoneInstances(v, past.GoneQuery{GoneFilter: *q.Gone, Path: q.Path, Now: c.cfg.Node.Now()})
 	return &proto.LogPage{Gone: list}, ctx.Err()
 }

@@ -50,5 +50,5 @@ func (f *failoverFields) spread() time.Duration {
 	if f.sentAway.Load() && f.srv.limits.HandOver.IsExpected() {
 		return f.srv.limits.HandOver.SpreadAfterTurn()
 	}
-	return f.srv.Spread()
+	return f.srv.cfg.Node.Spread()
 }

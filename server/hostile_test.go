@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -230,8 +231,7 @@ func TestConfigIsChecked(t *testing.T) {
 		"no store":           func(c *Config) { c.Store = nil },
 		"no log":             func(c *Config) { c.Log = nil },
 		"negative":           func(c *Config) { c.MaxFrame = -1 },
-		"too large a value":  func(c *Config) { c.MaxValue = store.MaxValue + 1 },
-		"streams stop reads": func(c *Config) { c.MaxStreams = c.MaxOutstanding },
+		"streams stop reads": func(c *Config) { c.MaxOutstanding = c.Node.Limits().Most().ConnWatches },
 	} {
 		cfg := good
 		spoil(&cfg)

@@ -55,7 +55,7 @@ func TestJournalFeedHoldsPulsesBack(t *testing.T) {
 	feed := new(JournalFeed)
 	h := start(t, func(cfg *Config) {
 		cfg.Journal, cfg.Feed = "J1", feed
-		cfg.Wall = func() time.Time { return time.Unix(1_800_000_000, int64(idleSyncOffset)) }
+		nodeOf(cfg).Clock = func() time.Time { return time.Unix(1_800_000_000, int64(idleSyncOffset)) }
 	})
 	tool, rev := dialTool(t, h), 0
 	write := func(path string) (line string) {

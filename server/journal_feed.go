@@ -210,7 +210,7 @@ func (w *journalWatch) delayOf(events []store.Event) time.Duration {
 	case len(w.held)+len(events) > maxHeld || events[len(events)-1].Seqn-first > maxHeldRevs:
 		return 0
 	case mayHold && w.feed == w.cfg.Feed && !w.feed.isRoused():
-		return untilIdleSync(w.cfg.Wall.Time())
+		return untilIdleSync(w.cfg.Node.Now())
 	case onlyReports(events):
 		return reportDelay
 	}

@@ -26,19 +26,18 @@ func (j silentJournal) Log(ctx context.Context, q past.LogQuery) (*past.LogPart,
 
 // A user that loses a right during a search does not get its result.
 func TestLogFollowsNewRules(t *testing.T) {
-	j, users := silentJournal{newPast(t, time.Now()), make(chan struct{})}, new(rights.Users)
+	j, h := silentJournal{newPast(t, time.Now()), make(chan struct{})}, newTestServer(t)
 	secret, err := rights.NewSecret("1", plainSecret)
 	assert.Equal(t, nil, err)
 	setRule := func(rule string) {
 		j.Set(time.Now(), rights.FilePath("u"), secret.String()+"\n"+rule+"\n")
-		users.Change(nil, j.View)
+		h.node.Users().Change(nil, j.View)
 	}
 	setRule("read /b")
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	c := dial(t, start(t, func(cfg *Config) {
-		cfg.Store, cfg.Past, cfg.Secrets, cfg.Users = j.Store, past.New(j.Store, j), secrets, users
-	}))
+	h.listen(t, func(cfg *Config) { cfg.Store, cfg.Past, cfg.Secrets = j.Store, past.New(j.Store, j), secrets })
+	c := dial(t, h)
 	c.send(a(present).value("u:" + plainSecret))
 	c.expect("flags 3")
 

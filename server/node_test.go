@@ -12,25 +12,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// testNode is a cluster of one node: a goroutine that applies all proposals.
+// testNode is a node that applies the proposals in batches, in a goroutine of its own.
 type testNode struct {
+	*apitest.Node
 	store *store.Store
 	ended chan struct{}
-	disks *durable.Tracker // nil: there are no journals
-	users *rights.Users    // nil: there are none
 
 	mu        sync.Mutex
 	wake      sync.Cond
-	proposals []Proposal
-	reads     []Reader
+	proposals []api.Proposal
+	reads     []api.Reader
 	proposed  int  // number of all proposals so far
 	hold      bool // the node agrees on nothing for now
 	failWith  error
@@ -42,7 +42,7 @@ func newTestNode(tb testing.TB, cfg store.Config) *testNode {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	n := &testNode{store: st, ended: make(chan struct{})}
+	n := &testNode{Node: &apitest.Node{Tree: st}, store: st, ended: make(chan struct{})}
 	n.wake.L = &n.mu
 	go n.loop()
 	tb.Cleanup(func() {
@@ -52,12 +52,10 @@ func newTestNode(tb testing.TB, cfg store.Config) *testNode {
 	return n
 }
 
-func (n *testNode) ID() string { return "0123456789abcdef" }
-
 // Propose decides about the writes of users as package peer does.
-func (n *testNode) Propose(ps []Proposal) {
-	ps = slices.DeleteFunc(slices.Clone(ps), func(p Proposal) bool {
-		err := p.Guarded.Decide(n.store.View(), p.Mutation)
+func (n *testNode) Propose(ps []api.Proposal) {
+	ps = slices.DeleteFunc(slices.Clone(ps), func(p api.Proposal) bool {
+		err := n.Admit(&p)
 		if err != nil {
 			p.To.Complete(p.Tag, 0, err)
 			p.To.Flush()
@@ -70,10 +68,7 @@ func (n *testNode) Propose(ps []Proposal) {
 	})
 }
 
-// Hurry does nothing, since Propose and Read wake the loop.
-func (n *testNode) Hurry() {}
-
-func (n *testNode) Read(r Reader) { n.set(func() { n.reads = append(n.reads, r) }) }
+func (n *testNode) Read(r api.Reader) { n.set(func() { n.reads = append(n.reads, r) }) }
 
 // set changes the node's fields and wakes its loop.
 func (n *testNode) set(change func()) {
@@ -85,8 +80,8 @@ func (n *testNode) set(change func()) {
 
 func (n *testNode) loop() {
 	defer close(n.ended)
-	var ps []Proposal
-	var rs []Reader
+	var ps []api.Proposal
+	var rs []api.Reader
 	var fail error
 	for {
 		n.mu.Lock()
@@ -108,33 +103,17 @@ func (n *testNode) loop() {
 	}
 }
 
-func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
-	to := n.store.View().Applied()
-	first := to + 1
-	var entries []store.Entry
-	for _, p := range ps {
+func (n *testNode) agree(ps []api.Proposal, rs []api.Reader, fail error) {
+	var mutations [][]byte
+	for i := range ps {
 		if fail == nil {
-			to++
-			if p.Guarded != nil {
-				p.Mutation, _ = p.Guarded.Guard()
-			}
-			entries = append(entries, store.Entry{Seqn: to, Mutation: p.Mutation})
+			m, _ := apitest.Entry(&ps[i]) // an invalid mutation fails in the store
+			mutations = append(mutations, m)
 		}
 	}
+	first, results := n.Append(mutations...)
 
-	var results []error
-	apply := func() store.View {
-		results = n.store.Apply(entries, to, nil)
-		return n.store.View()
-	}
-	if n.users == nil {
-		apply()
-	} else {
-		n.users.Change(nil, apply)
-	}
-
-	n.disks.Update()
-	var last Completer
+	var last api.Completer
 	for i, p := range ps {
 		if last != nil && p.To != last {
 			last.Flush()
@@ -150,7 +129,7 @@ func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
 		last.Flush()
 	}
 	for _, r := range rs {
-		if fail != nil && !errors.Is(fail, ErrNoQuorum) {
+		if fail != nil && !errors.Is(fail, api.ErrNoQuorum) {
 			fail = nil
 		}
 		r.ReadReady(fail)
@@ -161,9 +140,9 @@ func (n *testNode) agree(ps []Proposal, rs []Reader, fail error) {
 // write applies mutations without the server, each at the next revision.
 func (n *testNode) write(tb testing.TB, mutations ...[]byte) {
 	done := make(chan error, len(mutations))
-	var ps []Proposal
+	var ps []api.Proposal
 	for _, m := range mutations {
-		ps = append(ps, Proposal{Mutation: m, To: completion(done)})
+		ps = append(ps, api.Proposal{Mutation: m, To: completion(done)})
 	}
 
 	n.Propose(ps)
@@ -210,16 +189,24 @@ type testServer struct {
 	log   *logLines
 }
 
+// newTestServer returns a testServer that does not listen yet.
+func newTestServer(tb testing.TB) *testServer {
+	return &testServer{node: newTestNode(tb, store.Config{}), log: new(logLines)}
+}
+
+// nodeOf returns the node of a testServer's configuration.
+func nodeOf(cfg *Config) *testNode { return cfg.Node.(*testNode) }
+
 // start starts a testServer. change, if not nil, changes its configuration.
 func start(tb testing.TB, change func(*Config)) *testServer {
-	h := &testServer{node: newTestNode(tb, store.Config{}), log: new(logLines)}
+	h := newTestServer(tb)
 	h.listen(tb, change)
 	return h
 }
 
 func (h *testServer) listen(tb testing.TB, change func(*Config)) {
 	cfg := Config{Node: h.node, Store: h.node.store, Log: slog.New(slog.NewTextHandler(h.log, nil))}
-	cfg.Pollers = pollers(tb)
+	cfg.Pollers, h.node.AuditLog = pollers(tb), &audit.Log{Warn: cfg.Log.Warn}
 	if change != nil {
 		change(&cfg)
 	}
@@ -325,5 +312,4 @@ func (l *logLines) all() []string {
 // patience is how long a test waits for an expected event.
 const patience = time.Minute
 
-var _ Node = (*testNode)(nil)
 var _ proto.Marshaler = (*proto.Request)(nil)

@@ -60,7 +60,7 @@ func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
 	if err != nil || c.showsPresent(rd) {
 		return v, err
 	}
-	return c.cfg.Durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
+	return c.srv.durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
 }
 
 // awaitPast waits until the client may see the revision that a read takes from this node's journal. That
@@ -69,7 +69,7 @@ func (c *conn) awaitPast(ctx context.Context, rd *read) error {
 	if c.showsPresent(rd) {
 		return nil
 	}
-	return c.cfg.Durable.AwaitRev(ctx, rd.rev, rd.path, time.Now())
+	return c.srv.durable.AwaitRev(ctx, rd.rev, rd.path, time.Now())
 }
 
 // pastView returns the state at the revision of a read from the journal of this node.
@@ -131,13 +131,13 @@ func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess
 	}
-	c.cfg.Durable.NoteSeen()
+	c.srv.durable.NoteSeen()
 	byTime, at := c.call.All(proto.HasTime), time.UnixMilli(c.call.Time)
 	path, who, local := string(c.call.Path), c.who, c.call.Local
 
 	return c.startStream(i, func(ctx context.Context) (err error) {
-		if !local && c.cfg.Sync != nil {
-			if err := c.cfg.Sync(ctx); err != nil {
+		if !local {
+			if err := c.cfg.Node.Sync(ctx); err != nil {
 				return err
 			}
 		}
@@ -145,7 +145,7 @@ func (c *conn) servePastRev(i int32) error {
 		if byTime {
 			rev, err = c.cfg.Past.RevAt(ctx, at)
 		} else {
-			rev, err = api.LastChange(ctx, c.cfg.Past, c.cfg.Durable, c.cfg.Store, path, who.User())
+			rev, err = api.LastChange(ctx, c.cfg.Past, c.srv.durable, c.cfg.Store, path, who.User())
 		}
 		if err == nil {
 			c.awaitFinish(i, &reply{flags: valid | done, rev: rev, at: rev})
@@ -161,7 +161,7 @@ func (c *conn) serveLog(i int32) error {
 	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {
 		return errLogFilter
 	}
-	c.cfg.Durable.NoteSeen()
+	c.srv.durable.NoteSeen()
 	if c.logTurn == nil {
 		c.logTurn = make(chan struct{}, 1)
 	}
@@ -173,8 +173,8 @@ func (c *conn) serveLog(i int32) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if !local && c.cfg.Sync != nil {
-			err := c.cfg.Sync(ctx)
+		if !local {
+			err := c.cfg.Node.Sync(ctx)
 			if err != nil {
 				return err
 			}
@@ -201,7 +201,7 @@ func (c *conn) searchLog(ctx context.Context, q past.LogQuery, who *rights.Login
 		user := who.User()
 		page, err := c.cfg.Past.Log(ctx, q, user)
 		if err == nil && len(page.Changes) > 0 {
-			err = c.cfg.Durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
+			err = c.srv.durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
 		}
 		if err != nil || who.User() == user {
 			return page, err

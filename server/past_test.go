@@ -146,12 +146,11 @@ func TestPastOfUsers(t *testing.T) {
 	secret, err := rights.NewSecret("1", plainSecret)
 	assert.Equal(t, nil, err)
 	p.Set(time.Now(), rights.FilePath("u"), secret.String()+"\nread /b\n")
-	users := new(rights.Users)
-	users.Change(nil, p.View)
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	h := start(t, func(cfg *Config) {
-		cfg.Store, cfg.Past, cfg.Secrets, cfg.Users = p.Store, past.New(p.Store, p), secrets, users
+		cfg.Store, cfg.Past, cfg.Secrets = p.Store, past.New(p.Store, p), secrets
+		cfg.Node.Users().Change(nil, p.View)
 	})
 	c := dial(t, h)
 	c.send(a(proto.Request_REV).time(time.Now()))
@@ -186,7 +185,7 @@ func TestPastThatIsNotDurable(t *testing.T) {
 		return func(saved map[string]int64) int64 { return saved["n"] }
 	})
 	disks.ReadLimit = time.Millisecond
-	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past, cfg.Durable = p.Store, past.New(p.Store, p), disks }))
+	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past, nodeOf(cfg).Disks = p.Store, past.New(p.Store, p), disks }))
 
 	c.send(a(get).path("/a/x").rev(2).past())
 	c.expect("flags 3 OTHER (no quorum)")

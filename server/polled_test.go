@@ -20,7 +20,7 @@ func (h *testServer) shutdown(t *testing.T) {
 // more have arrived.
 func TestShutdownOfAFullConnection(t *testing.T) {
 	const limit = 10
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = limit, 5 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = limit, 5 })
 	c := dial(t, h)
 	c.expectQuiet()
 	h.hold()

@@ -15,7 +15,7 @@ import (
 func TestServePrivate(t *testing.T) {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	h := startFilledWith(t, func(cfg *Config) { cfg.Secrets, cfg.MaxClients = secrets, 1 })
+	h := startFilledWith(t, func(cfg *Config) { cfg.Secrets, nodeOf(cfg).Most.Clients = secrets, 1 })
 	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
 	assert.Equal(t, nil, err)
 	served := make(chan error, 1)

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
@@ -130,7 +131,7 @@ func (c *conn) serveRead(rd *read) error {
 	call := &c.call
 	rd.who = c.who
 	if c.tellsRev(rd) {
-		c.cfg.Durable.NoteSeen()
+		c.srv.durable.NoteSeen()
 	}
 	if call.All(proto.HasRev) {
 		own := *rd
@@ -188,7 +189,7 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 		n, rev := v.Stat(rd.path)
 		r.length, r.hasLen, r.rev = int32(n), true, rev
 		if rd.timed && rev > 0 && rd.rev == 0 {
-			r.lifetime = v.Lifetimes(c.cfg.Wall.Time()).Of(rd.path, rev)
+			r.lifetime = v.Lifetimes(c.cfg.Node.Now()).Of(rd.path, rev)
 		}
 	case proto.Request_REV:
 		r.rev = v.Rev()
@@ -318,7 +319,7 @@ func (b *readBatch) seal() {
 
 // ReadCurrent answers the plain GETs of files that are known to be up to date. All other reads depend on
 // more than one file, and so wait for ReadReady.
-func (b *readBatch) ReadCurrent(files CurrentFiles) (done bool) {
+func (b *readBatch) ReadCurrent(files api.CurrentFiles) (done bool) {
 	current := 0
 	for i := range b.reads {
 		if rd := &b.reads[i]; rd.verb == proto.Request_GET && !rd.full && files.IsCurrent(rd.path) {
@@ -383,3 +384,13 @@ func (b *readBatch) recycle() {
 
 // Flush writes the queued responses.
 func (b *readBatch) Flush() { b.c.pc.Flush() }
+
+// listForm tells the forms of a GETDIR or WALK apart. With an offset and no limit, the request has
+// the form of 2012, and asks for the one entry at that offset. Otherwise it has the form of 2011,
+// and asks for a stream of entries, in which an offset below 0 counts as 0.
+func listForm(call *proto.Call) (stream bool, offset int) {
+	if call.All(proto.HasOffset) && !call.All(proto.HasLimit) {
+		return false, int(call.Offset)
+	}
+	return true, max(int(call.Offset), 0)
+}

@@ -84,7 +84,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	case rd.page != nil:
 		last = c.streamPage(v, rd)
 	default:
-		c.streamWalk(v, rd, rd.onDisk && c.cfg.Durable.HasOnDisk(all, rd.path))
+		c.streamWalk(v, rd, rd.onDisk && c.srv.durable.HasOnDisk(all, rd.path))
 	}
 
 	if v.GaveUp() {

@@ -69,7 +69,7 @@ func (c *conn) noteRefusal(s *request, err error) {
 		if why == errNoAccess {
 			why = errors.New(proto.DetailDenied) // Log the text without the error code.
 		}
-		c.cfg.Audit.Refused(c.auditClient(s.who.Name()), s.verb.String(), r.path, why)
+		c.srv.audit.Refused(c.auditClient(s.who.Name()), s.verb.String(), r.path, why)
 	}
 }
 
@@ -77,7 +77,7 @@ func (c *conn) noteRefusal(s *request, err error) {
 func (c *conn) noteWrongSecret() {
 	c.cfg.Counts.WrongSecrets.Add(1)
 	name, _, _ := bytes.Cut(c.call.Value, []byte(":"))
-	c.cfg.Audit.FailedLogin(c.auditClient(audit.KnownUser(c.cfg.Store.View(), string(name))))
+	c.srv.audit.FailedLogin(c.auditClient(audit.KnownUser(c.cfg.Store.View(), string(name))))
 }
 
 func (c *conn) auditClient(user string) audit.Client {

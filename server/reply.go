@@ -1,8 +1,6 @@
 package server
 
 import (
-	"sync/atomic"
-
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/balance"
 	"github.com/ha/doozer/internal/lineage"
@@ -60,7 +58,7 @@ func failed(err error) *reply { return &reply{err: err} }
 // to. All responses use the same one, so they cost no allocations.
 type scratch struct {
 	store    *store.Store // provides the oldest revision and the cluster's id for errors
-	nodeSick *atomic.Bool // points to the flag Config.Sick; may be nil
+	node     api.Node
 	balanced balance.Client
 	msg      proto.Response
 	failover failoverFields
@@ -86,7 +84,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
 	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
 	m.Lifetime, m.TimeLeft, m.Reason, m.Sick = nil, nil, nil, nil
-	a.sick = a.nodeSick != nil && a.nodeSick.Load()
+	a.sick = a.node.IsSick()
 	if a.sick {
 		m.Sick = &a.sick
 	}

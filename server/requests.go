@@ -4,13 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/store"
 )
 
 // This file is how requests begin and end. Every response is queued here, under the connection's
@@ -197,9 +195,8 @@ type request struct {
 	hasTag  bool
 	hasRev  bool // its responses carry a revision
 	used    bool
-	stream  bool         // The request may last long, like a watch, and counts toward Config.MaxStreams.
-	delayed bool         // a CHECKIN whose response is delayed
-	need    durable.Need // whether the answer to a write waits for the disks
+	stream  bool // The request may last long, like a watch, and counts toward the limits on watches.
+	delayed bool // a CHECKIN whose response is delayed
 	verb    proto.Request_Verb
 	next    int32              // the index of the next request in the hash chain or the free list
 	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
@@ -211,15 +208,13 @@ type request struct {
 	// recorded is true if the response has the stored outcome of a write with an id, which holds for all
 	// its retries.
 	recorded bool
-	key      store.WriteKey // identifies a write that has an id
+
+	write api.OpenWrite
 
 	countsDeleted bool  // the answer to a successful write says how many files it has deleted
 	deleted       int32 // the number of deleted files, if countsDeleted is true
 
-	hasReason  bool // the client has sent a reason with the write
 	reasonKept bool // the write's reason was stored: see origin.KeptReason
-	// the position, from 1, of a step that was inserted to store the client's reason for the write, or 0
-	extraStep origin.ExtraStep
 
 	// The audit log needs these fields if the request is refused.
 	who      *rights.Login // the client that sent the request

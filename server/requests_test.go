@@ -140,7 +140,7 @@ func TestCancelDuringAStream(t *testing.T) {
 // it.
 func TestOutstandingLimit(t *testing.T) {
 	const limit, all = 10, 35
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = limit, 5 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = limit, 5 })
 	c := dial(t, h)
 	release := h.hold()
 	for tag := range int32(all) {
@@ -219,7 +219,7 @@ func checkWritingLimit(t *testing.T, limit int, configure func(*Config)) {
 // TestCancelledWritesCount: clients cannot exceed the limit by cancelling requests.
 func TestCancelledWritesCount(t *testing.T) {
 	const limit = 10
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = limit, 5 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = limit, 5 })
 	c := dial(t, h)
 	release := h.hold()
 	for range limit - 1 {
@@ -237,7 +237,7 @@ func TestCancelledWritesCount(t *testing.T) {
 }
 
 func TestStreamLimit(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = 10, 3 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = 10, 3 })
 	c := dial(t, h)
 	c.send(a(watch).tag(1).path("/a"), a(wait).tag(2).path("/a").rev(100), a(get).tag(3).path("/a").rev(100))
 	c.send(a(watch).tag(4).path("/a"))

@@ -51,7 +51,7 @@ func withHiddenFiles(t *testing.T) *twins {
 // withLongSearches is like withHiddenFiles, but each of longSearches would last for an hour.
 func withLongSearches(t *testing.T) *twins {
 	w := withHiddenFiles(t)
-	who, ok := w.all.node.users.Login("u", []byte(plainSecret))
+	who, ok := w.all.node.Users().Login("u", []byte(plainSecret))
 	assert.T(t, ok)
 	rightstest.Owe(t, who, time.Hour)
 	return w
@@ -128,7 +128,7 @@ func TestSearchesWithoutRestsCount(t *testing.T) {
 
 // pace returns the pace of the user's searches.
 func (w *twins) pace() *rights.Pace {
-	who, ok := w.all.node.users.Login("u", []byte(plainSecret))
+	who, ok := w.all.node.Users().Login("u", []byte(plainSecret))
 	assert.T(w.t, ok)
 	return who.User().Pace()
 }

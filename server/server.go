@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -17,9 +16,7 @@ import (
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/lockqueue"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server/tally"
@@ -29,15 +26,9 @@ import (
 // ErrServerClosed is returned by Serve after Retire or Shutdown.
 var ErrServerClosed = errors.New("server closed")
 
-// The default limits of a node. doc/dev/bench-appendix.md has the memory of an idle connection.
-const (
-	DefaultMaxClients = 50_000
-	DefaultMaxStreams = 200_000 // watches and other streams
-)
-
 // Config is the configuration of a Server. Zero values are replaced by the defaults.
 type Config struct {
-	Node  Node         // agrees on changes; required
+	Node  api.Node     // required
 	Store *store.Store // answers reads; required
 	Log   *slog.Logger // required
 
@@ -45,25 +36,11 @@ type Config struct {
 	// drop some of them when there are many. nil: Log.Warn.
 	Warn func(msg string, args ...any)
 
-	// Audit logs failed logins and refused requests. nil: they go to Warn.
-	Audit *audit.Log
-
-	// Clients returns the busiest clients of all nodes. nil: CLIENTS is an unknown verb.
-	Clients func(ctx context.Context) *proto.Load
-
 	// Peer takes over a connection whose first request is PEER, together with its buffered input.
 	// If reads need a secret, the connection accepts frames of up to 64 KiB until Peer sets another
 	// limit. Peer calls known once it is sure that the other end is a node. Until then the
 	// connection may be closed to make room for others. nil: PEER is an unknown verb.
 	Peer func(c *proto.Conn, hello *proto.Request, known func())
-
-	// Status returns what the node knows about itself and the members. The server adds what it and
-	// the store know. nil: STATUS is an unknown verb.
-	Status func(ctx context.Context) (*proto.Status, error)
-
-	// Sync returns once the store is recent enough for linearizable reads that began before the call.
-	// STATUS (see StatusAfterRead), LOG and a REV about the past call it. It may be nil.
-	Sync func(ctx context.Context) error
 
 	// Closed returns why the node does not serve clients yet, or "" from the moment on that it
 	// does. Until then the server refuses all requests but SELF and ACCESS with READONLY and this
@@ -90,32 +67,14 @@ type Config struct {
 	// store. If Feed is nil, a goroutine watches the store instead.
 	Feed *JournalFeed
 
-	// Durable tracks which writes are on disk at a majority of the journals. nil: no write can be
-	// durable.
-	Durable *durable.Tracker
-
 	// Past answers reads with Request.past, and finds the revision of a time. nil: from the history
 	// alone.
 	Past *past.Reader
-
-	// Wall gives changes their times. nil: the machine's clock.
-	Wall origin.Clock
-
-	// HasTLS says that clients connect with TLS. They then get more time to move: see Spread.
-	HasTLS bool
-
-	// Sick is true while a majority of the members calls the node sick, or the node has lost quorum.
-	// Each response says so then. nil: the node is never sick.
-	Sick *atomic.Bool
 
 	// Congested is true while uploads compete with the traffic between the members. A connection from
 	// another machine is then read only as quickly as its writes are answered: see congestedWriting. nil:
 	// never.
 	Congested *atomic.Bool
-
-	// TakesIDs says that Node uses Proposal.ID to apply a repeated write only once. Otherwise responses
-	// omit the store.Stamp that a client needs to give a write an id, so clients repeat no write.
-	TakesIDs bool
 
 	// Pollers read the connections, which are spread over them evenly. The function that a poller runs
 	// after each round of input must do what Node.Hurry does. Without pollers, each connection has a
@@ -125,43 +84,17 @@ type Config struct {
 	// Secrets decides what clients may do; nil: everything.
 	Secrets *access.Secrets
 
-	// Users is the table of the tree's users, who may present secrets of their own; nil: there are
-	// none.
-	Users *rights.Users
-
 	// Counts receives the counts of requests and responses; nil: counters of the server's own.
 	Counts *tally.Counters
 
-	// The following limits apply to each connection.
+	// The following limits apply to each connection. Node.Limits has those of all connections together.
 	//
 	// MaxFrame limits the bytes of a request; a longer request ends the connection. The default is 4 MiB.
 	// Clients without read access get at most 64 KiB.
 	MaxFrame       int
-	MaxValue       int // bytes of a file's value. Default, and at most, 2 MiB
 	MaxOutput      int // bytes of unread responses; beyond it the connection is ended. Default 64 MiB
 	MaxOutstanding int // requests that are not answered; at the limit the connection is not read. Default 4096
-	// MaxStreams limits the outstanding watches and other long waits. Further ones fail with "too many
-	// streams". The default is 1024.
-	MaxStreams int
-	MaxWriting int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
-
-	// Limits of all connections. Those on clients, streams and unread responses also count HTTP, if
-	// its server shares Server.Limits.
-	//
-	// MaxClients limits the clients, without nodes. Further ones get "node full", except for a small
-	// reserve: see api.Standing. The default is DefaultMaxClients.
-	MaxClients     int
-	MaxHostClients int // clients from one address; beyond it "node full". Default: no limit
-	// MaxStrangers limits the pending connections, which may also use the unused part of MaxClients. At
-	// the limit, the oldest is closed. The default is 1024.
-	MaxStrangers int
-	// MaxAllStreams limits the watches and other long waits. Further ones get "node full", except for
-	// CHECKINs and those of the node's tools. The default is DefaultMaxStreams.
-	MaxAllStreams int
-	// MaxBulk limits the total bytes of incomplete requests longer than 64 KiB. At the limit, the
-	// connection with the oldest such request is closed. The default is 512 MiB.
-	MaxBulk   int
-	MaxUnread int // bytes of unread responses; beyond it slow readers are ended. Default 512 MiB
+	MaxWriting     int // bytes of writes that are not answered; at the limit the connection is not read. Default 16 MiB
 
 	// FirstRequest is how long a new connection may take for its first request, before it is ended.
 	// Default 1 min.
@@ -170,7 +103,6 @@ type Config struct {
 
 func (cfg *Config) setDefaults() error {
 	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
-	cfg.Users = cmp.Or(cfg.Users, new(rights.Users))
 	cfg.Past = cmp.Or(cfg.Past, past.New(cfg.Store, nil))
 	cfg.Counts = cmp.Or(cfg.Counts, new(tally.Counters))
 	cfg.FirstRequest = cmp.Or(cfg.FirstRequest, time.Minute)
@@ -181,17 +113,9 @@ func (cfg *Config) setDefaults() error {
 		or    int
 	}{
 		{"MaxFrame", &cfg.MaxFrame, proto.MaxFrame},
-		{"MaxValue", &cfg.MaxValue, proto.LargestValue},
 		{"MaxOutput", &cfg.MaxOutput, 64 << 20},
 		{"MaxOutstanding", &cfg.MaxOutstanding, 4096},
-		{"MaxStreams", &cfg.MaxStreams, 1024},
 		{"MaxWriting", &cfg.MaxWriting, 16 << 20},
-		{"MaxClients", &cfg.MaxClients, DefaultMaxClients},
-		{"MaxHostClients", &cfg.MaxHostClients, math.MaxInt},
-		{"MaxStrangers", &cfg.MaxStrangers, 1024},
-		{"MaxBulk", &cfg.MaxBulk, 512 << 20},
-		{"MaxUnread", &cfg.MaxUnread, 512 << 20},
-		{"MaxAllStreams", &cfg.MaxAllStreams, DefaultMaxStreams},
 	} {
 		if *limit.value < 0 {
 			return fmt.Errorf("server: %s is %d, and must not be negative", limit.name, *limit.value)
@@ -204,16 +128,13 @@ func (cfg *Config) setDefaults() error {
 		return errors.New("server: Node, Store and Log are required")
 	case cfg.FirstRequest < 0:
 		return fmt.Errorf("server: FirstRequest is %v, and must not be negative", cfg.FirstRequest)
-	case cfg.MaxStreams >= cfg.MaxOutstanding:
-		return fmt.Errorf("server: MaxStreams is %d, and must be less than MaxOutstanding (%d), or streams could block a connection",
-			cfg.MaxStreams, cfg.MaxOutstanding)
-	case cfg.MaxValue > store.MaxValue:
-		return fmt.Errorf("server: MaxValue is %d, but the store accepts at most %d", cfg.MaxValue, store.MaxValue)
+	case cfg.Node.Limits().Most().ConnWatches >= cfg.MaxOutstanding:
+		return fmt.Errorf("server: MaxOutstanding is %d, and must be above the limit on the watches of a connection (%d), or these could block it",
+			cfg.MaxOutstanding, cfg.Node.Limits().Most().ConnWatches)
 	}
 	if cfg.Warn == nil {
 		cfg.Warn = cfg.Log.Warn
 	}
-	cfg.Audit = cmp.Or(cfg.Audit, &audit.Log{Warn: cfg.Warn})
 	return nil
 }
 
@@ -221,6 +142,11 @@ func (cfg *Config) setDefaults() error {
 type Server struct {
 	cfg   Config
 	verbs *verbTable
+
+	// The node shares these with its other ports.
+	limits  *api.Limits
+	durable *durable.Tracker
+	audit   *audit.Log
 
 	mu         sync.Mutex
 	closed     bool // Retire or Shutdown was called
@@ -230,9 +156,6 @@ type Server struct {
 	nextPoller int
 	live       sync.WaitGroup // counts each connection of Serve until its goroutines have ended
 	private    sync.WaitGroup // counts each connection of ServePrivate until its goroutines have ended
-
-	limits *api.Limits            // the limits that all connections share
-	bulk   proto.ReadBufferBudget // memory for large requests
 
 	lockWaiters lockqueue.Waiters
 }
@@ -247,13 +170,11 @@ func New(cfg Config) (*Server, error) {
 		verbs:     newVerbTable(verbs.Protocol(), handlers()),
 		listeners: make(map[net.Listener]bool),
 		conns:     make(map[*conn]bool),
-		limits:    newLimits(&cfg),
-		bulk:      proto.ReadBufferBudget{Most: cfg.MaxBulk},
+		limits:    cfg.Node.Limits(),
+		durable:   cfg.Node.Durable(),
+		audit:     cfg.Node.Audit(),
 	}, nil
 }
-
-// Bulk returns the budget of memory for large requests, to share it with other servers of the node.
-func (s *Server) Bulk() *proto.ReadBufferBudget { return &s.bulk }
 
 // Serve accepts connections from l until Retire or Shutdown, and then returns ErrServerClosed. It closes
 // l. While the machine is short of file descriptors or memory, Serve tries again. It returns all other
@@ -261,7 +182,7 @@ func (s *Server) Bulk() *proto.ReadBufferBudget { return &s.bulk }
 func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
 
 // ServePrivate is like Serve, for a listener that only the node's own tools reach. Their connections may
-// do everything without a secret, and do not count toward MaxClients.
+// do everything without a secret, and do not count toward the limit on clients.
 func (s *Server) ServePrivate(l net.Listener) error { return s.serve(l, true) }
 
 func (s *Server) serve(l net.Listener, private bool) error {
@@ -378,7 +299,7 @@ func (s *Server) Retire(ctx context.Context) error {
 // have ended, or when ctx ends, with its error. Writes that were agreed on remain. Shutdown does
 // not close connections that Config.Peer has taken over.
 func (s *Server) Shutdown(ctx context.Context) error {
-	defer s.cfg.Audit.Flush()
+	defer s.audit.Flush()
 	s.StopAccepting()
 	s.mu.Lock()
 	s.ended = true

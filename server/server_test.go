@@ -54,7 +54,7 @@ func TestShutdownIsBoundByItsContext(t *testing.T) {
 
 // The memory for incomplete requests has a limit. The oldest one makes room for others.
 func TestHalfLargeRequestsMakeRoom(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxBulk = 8 << 20 })
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Buffers = 8 << 20 })
 	large := proto.AppendFrame(nil, &a(write).path("/a").rev(-1).value(strings.Repeat("x", store.MaxValueOfFormat0)).m)
 	var half []*client
 	for i := range int64(10) { // a buffer of 1 MiB each

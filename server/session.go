@@ -1,12 +1,9 @@
 package server
 
 import (
-	"path"
-	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -30,34 +27,7 @@ func (c *conn) serveCheckin(i int32) error {
 			return err
 		}
 	}
-	err := c.proposeSteps(i, api.SessionSteps(v, name, c.call.Rev, 0, ""))
-	if err == nil && c.call.Rev != store.Missing {
-		c.markRenewal(ctl.Sessions + "/" + name)
-	}
-	return err
-}
-
-// markRenewal marks the latest proposal as a renewal, which may overtake the connection's other writes.
-// It does so only if the session's file exists, because a renewal must not overtake the write that
-// creates that file.
-func (c *conn) markRenewal(file string) {
-	_, rev := c.cfg.Store.View().Get(file)
-	c.proposals[len(c.proposals)-1].Renews = rev > 0
-}
-
-// isRenewal reports whether a transaction changes only the file of an existing session.
-func isRenewal(steps []store.Step) bool {
-	i := slices.IndexFunc(steps, func(s store.Step) bool { return !s.Kind.IsCheck() })
-	return i > 0 && i == len(steps)-1 && steps[i].Kind == store.Set && steps[i].Rev == store.Clobber &&
-		store.IsSession(steps[i].Path)
-}
-
-// noteRenewal records the time of a renewal, and returns how long the renewal may wait to be batched
-// with others. file is the path of the session's file.
-func (c *conn) noteRenewal(file string) time.Duration {
-	before := c.renewed
-	c.renewed = time.Now()
-	return api.RenewalWait(c.cfg.Store.View(), path.Base(file), c.renewed.Sub(before))
+	return c.propose(i, api.SessionSteps(v, name, c.call.Rev, 0, ""), c.fields[:0])
 }
 
 // serveESet sets a file that is deleted when the session ends.
@@ -68,10 +38,6 @@ func (c *conn) serveESet(i int32) error {
 	if !c.call.All(proto.HasSession) {
 		return missingArg("session")
 	}
-	if len(c.call.Value) > c.cfg.MaxValue-len(c.call.Session) {
-		return store.ErrValueTooLarge
-	}
-
 	if err := api.CheckSession(borrowString(c.call.Session)); err != nil {
 		return err
 	}
@@ -79,14 +45,7 @@ func (c *conn) serveESet(i int32) error {
 	if path == "/" {
 		return store.ErrIsDir
 	}
-	return c.proposeSteps(i, api.EphemeralSteps(path, c.call.Value, c.call.Rev, session))
-}
-
-// proposeSteps proposes a transaction that the server has made for a CHECKIN or ESET.
-func (c *conn) proposeSteps(i int32, steps []store.Step) error {
-	c.cfg.Wall.Add(c.cfg.Store.View(), c.author, steps)
-	m, err := store.EncodeTxn(steps)
-	return c.propose(i, m, api.WithoutStep(err))
+	return c.propose(i, api.EphemeralSteps(path, c.call.Value, c.call.Rev, session), c.fields[:0])
 }
 
 // reserveDelay counts a CHECKIN whose response will be delayed toward the limit on streams. That limit

@@ -99,7 +99,7 @@ func TestCheckinIsHeld(t *testing.T) {
 // A CHECKIN whose response is held back can be cancelled, counts as a stream, and ends with its
 // connection.
 func TestHeldCheckinsEnd(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = 10, 2 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = 10, 2 })
 	h.node.write(t, set(t, "/ctl/lease", "1h"), set(t, "/ctl/sess/s", ""))
 	c := dial(t, h)
 	c.send(a(checkin).tag(1).path("s").rev(-1), a(checkin).tag(2).path("s").rev(-1),
@@ -128,7 +128,7 @@ func TestHeldCheckinsEnd(t *testing.T) {
 // Clients cancel and repeat held requests, and disconnect, at random. Every request that is not
 // cancelled is answered once, and ended connections leave nothing behind.
 func TestHeldCheckinsAtRandom(t *testing.T) {
-	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, cfg.MaxStreams = 64, 20 })
+	h := start(t, func(cfg *Config) { cfg.MaxOutstanding, nodeOf(cfg).Most.ConnWatches = 64, 20 })
 	h.node.write(t, set(t, "/ctl/lease", "200ms"), set(t, "/ctl/sess/s", ""))
 	var all sync.WaitGroup
 	for seed := range uint64(24) {
@@ -229,16 +229,4 @@ func TestHeldCheckinWeighsNothing(t *testing.T) {
 	}
 	c.send(a(self).tag(9))
 	c.expect(`tag 9 flags 3 value "0123456789abcdef"`)
-}
-
-// A renewal must not pass the write that creates its session.
-func TestOnlyRenewalsOfExistingSessionsPass(t *testing.T) {
-	var cfg *Config
-	h := start(t, func(c *Config) { cfg = c })
-	h.node.write(t, set(t, "/ctl/sess/old", ""))
-	for name, want := range map[string]bool{"old": true, "new": false} {
-		c := conn{cfg: cfg, proposals: make([]Proposal, 1)}
-		c.markRenewal("/ctl/sess/" + name)
-		assert.Equal(t, want, c.proposals[0].Renews, name)
-	}
 }

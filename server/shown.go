@@ -18,14 +18,14 @@ import (
 // seesAll reports whether the client sees each change of files that match path, a path or a glob,
 // as soon as it is applied.
 func (c *conn) seesAll(path string) bool {
-	return c.cfg.Durable.SeesAll(path) || c.savesTree.Load()
+	return c.srv.durable.SeesAll(path) || c.savesTree.Load()
 }
 
 // answerLocal answers a local read, which may show an old state. v is the present state.
 func (c *conn) answerLocal(v store.View, rd *read) {
 	ready := c.showsPresent(rd)
 	if !ready {
-		v, ready = api.LocalView(c.cfg.Durable, v, rd.path)
+		v, ready = api.LocalView(c.srv.durable, v, rd.path)
 	}
 	if !ready {
 		if needed := c.neededFor(v, rd); needed > 0 {
@@ -49,7 +49,7 @@ func (c *conn) neededFor(v store.View, rd *read) int64 {
 	if c.showsPresent(rd) {
 		return 0
 	}
-	return c.cfg.Durable.NeededFor(v, rd.shownPath())
+	return c.srv.durable.NeededFor(v, rd.shownPath())
 }
 
 // shownPath returns the path or the glob of the files that the answer to a read tells about.
@@ -78,8 +78,8 @@ type delayedReads struct {
 func (c *conn) delayReads(v store.View, reads []read, needed int64) {
 	h := &delayedReads{c: c, v: v, reads: reads}
 	h.waiter = durable.Waiter{Rev: needed, Wake: h.answerDurable}
-	h.limit = time.AfterFunc(c.cfg.Durable.ReadLimit, func() {
-		c.cfg.Durable.Remove(&h.waiter)
+	h.limit = time.AfterFunc(c.srv.durable.ReadLimit, func() {
+		c.srv.durable.Remove(&h.waiter)
 		h.answer(api.ErrNoQuorum)
 	})
 	h.answerDurable()
@@ -88,7 +88,7 @@ func (c *conn) delayReads(v store.View, reads []read, needed int64) {
 // answerDurable answers the reads if they need not wait any longer. Otherwise it registers with the
 // tracker, which calls it again when their revision is durable.
 func (h *delayedReads) answerDurable() {
-	t := h.c.cfg.Durable
+	t := h.c.srv.durable
 	for t.ByDefault() && t.Add(&h.waiter) {
 		if t.ByDefault() {
 			return
@@ -117,7 +117,7 @@ func (h *delayedReads) answer(err error) {
 // isShown reports whether the client may see the change of path at rev now, without waiting for the
 // disks.
 func (c *conn) isShown(path string, rev int64) bool {
-	return c.savesTree.Load() || c.cfg.Durable.IsShown(path, rev)
+	return c.savesTree.Load() || c.srv.durable.IsShown(path, rev)
 }
 
 // awaitShown waits until the client may see the change of path at rev. In the durable mode, that can
@@ -127,5 +127,5 @@ func (c *conn) awaitShown(ctx context.Context, path string, rev int64) error {
 		return nil
 	}
 	c.pc.Flush()
-	return c.cfg.Durable.AwaitShown(ctx, path, rev)
+	return c.srv.durable.AwaitShown(ctx, path, rev)
 }

@@ -51,26 +51,22 @@ func TestWatchFromNowSeesWhatFollowsIt(t *testing.T) {
 	}
 }
 
-// Only a discovery watch gets the signal, and only for a write of this node's address after its entry leaving.
+// A watch of the nodes' addresses gets the writes of a stopping node as they are, and no other change.
 //
 // Promise: only-real-changes
-func TestLeaveSignal(t *testing.T) {
+func TestWatchOfAddressesShowsRealChanges(t *testing.T) {
 	h := startFilled(t) // at 7
 	self, other := "/ctl/node/"+h.node.ID(), "/ctl/node/B"
 	h.node.write(t, set(t, self+"/addr", "a:1"), set(t, self+"/leaving", "true"), set(t, other+"/leaving", "true"),
 		set(t, other+"/addr", "b:1"), set(t, self+"/addr", "a:1"))
 
 	plain := func() *ask { return a(watch).path("/ctl/node/*/addr") }
-	discovery, mirror, past, optOut := plain(), plain(), plain(), plain()
+	mirror, past := plain(), plain()
 	mirror.m.SameRights, past.m.Until = new(true), new(int64(12))
-	optOut.m.SameRights = new(false)
-	for _, q := range []*ask{discovery, mirror, past, optOut, a(watch).path("/ctl/**/addr")} {
+	for _, q := range []*ask{plain(), mirror, past, a(watch).path("/ctl/**/addr")} {
 		c := dial(t, h)
 		c.send(q.rev(8))
 		c.expect(`flags 5 rev 8 path `+self+`/addr value "a:1"`, `flags 5 rev 11 path `+other+`/addr value "b:1"`)
-		if q == discovery {
-			c.expect(fmt.Sprintf("flags %d rev 12 path %s/addr", valid|isDel|more, self))
-		}
 		c.expect(`flags 5 rev 12 path ` + self + `/addr value "a:1"`)
 	}
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
@@ -50,9 +50,8 @@ const plainSecret = "a secret of twenty characters"
 func newTwins(t *testing.T) *twins {
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	w := &twins{t: t, all: &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}}
-	w.all.node.users = new(rights.Users)
-	w.all.listen(t, func(cfg *Config) { cfg.Secrets, cfg.Users = secrets, w.all.node.users })
+	w := &twins{t: t, all: newTestServer(t)}
+	w.all.listen(t, func(cfg *Config) { cfg.Secrets = secrets })
 	return w
 }
 
@@ -371,19 +370,16 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 // The state of a node says nothing about hidden files to a user: no sizes, sessions and use, and
 // only the quotas of directories that it may read as a whole.
 func TestStatusOfUser(t *testing.T) {
-	w := &twins{t: t, all: &testServer{node: newTestNode(t, store.Config{}), log: new(logLines)}}
+	w := &twins{t: t, all: newTestServer(t)}
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
-	w.all.node.users = new(rights.Users)
 	w.all.listen(t, func(cfg *Config) {
-		cfg.Secrets, cfg.Users = secrets, w.all.node.users
-		cfg.Status = func(context.Context) (*proto.Status, error) {
-			return &proto.Status{
-				ID:       "me",
-				Waiting:  1,
-				Proposed: 2,
-				Quotas:   []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}, {Dir: "/d2", Bytes: 4}},
-			}, nil
+		cfg.Secrets = secrets
+		nodeOf(cfg).OwnStatus = &proto.Status{
+			ID:       "me",
+			Waiting:  1,
+			Proposed: 2,
+			Quotas:   []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}, {Dir: "/d2", Bytes: 4}},
 		}
 	})
 
@@ -402,8 +398,8 @@ func TestStatusOfUser(t *testing.T) {
 			Rev:        last,
 			Applied:    last,
 			FirstKept:  1,
-			MaxClients: DefaultMaxClients,
-			MaxStreams: DefaultMaxStreams,
+			MaxClients: api.DefaultMaxClients,
+			MaxStreams: api.DefaultMaxWatches,
 
 			MaxHistory: 360_000, MaxHistoryBytes: 256 << 20,
 			Quotas: []proto.QuotaStatus{{Dir: "/d1", Bytes: 3}},

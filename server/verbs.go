@@ -120,7 +120,7 @@ func (c *conn) serveSelf(i int32) error {
 // changes nothing. The refusal names the cluster, so that a mirror can tell that it has reached another
 // cluster, and keep its saved copy.
 func (c *conn) serveAccess(i int32) error {
-	who, ok := c.cfg.Secrets.Identify(c.cfg.Users, c.call.Value)
+	who, ok := c.cfg.Secrets.Identify(c.cfg.Node.Users(), c.call.Value)
 	if !ok {
 		c.noteWrongSecret()
 		c.finish(i, &reply{err: errNoAccess, namesCluster: true})

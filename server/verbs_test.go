@@ -7,6 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
@@ -300,12 +301,6 @@ func TestValueLimit(t *testing.T) {
 	}
 }
 
-func TestConfiguredValueLimit(t *testing.T) {
-	c := dial(t, start(t, func(cfg *Config) { cfg.MaxValue = 3 }))
-	c.send(a(write).path("/v").rev(-1).value("four"), a(write).path("/v").rev(-1).value("thr"))
-	c.expect("flags 3 OTHER (value too large)", "flags 3 rev 1")
-}
-
 func TestUnknownVerbs(t *testing.T) {
 	empty := &ask{}
 	check(t, start(t, nil), []row{
@@ -329,13 +324,13 @@ func TestNodeErrors(t *testing.T) {
 	h := start(t, nil)
 	c := dial(t, h)
 	fail := func(err error) { h.node.set(func() { h.node.failWith = err }) }
-	fail(ErrReadonly)
+	fail(api.ErrReadonly)
 	c.send(a(write).tag(1).path("/a").rev(-1), a(remove).tag(2).path("/a").rev(-1), a(nop).tag(3))
 	c.expect("tag 1 flags 3 READONLY", "tag 2 flags 3 READONLY", "tag 3 flags 3 READONLY")
-	fail(ErrOutcomeUnknown)
+	fail(api.ErrOutcomeUnknown)
 	c.send(a(write).tag(1).path("/a").rev(-1))
 	c.expect("tag 1 flags 3 OTHER (outcome unknown)")
-	fail(ErrNoQuorum)
+	fail(api.ErrNoQuorum)
 	c.send(a(get).tag(1).path("/a"), a(walk).tag(2).path("/**"))
 	c.expect("tag 1 flags 3 OTHER (no quorum)", "tag 2 flags 3 OTHER (no quorum)")
 	c.send(a(get).tag(1).path("/a").local())

@@ -26,7 +26,7 @@ func (c *conn) serveWatch(i int32) error {
 		return c.startWatch(i, max(from, 1), (*watchStream).sendEvents)
 	}
 	if glob := borrowString(c.call.Path); from == 0 && !c.seesAll(glob) {
-		from = c.cfg.Durable.FirstChange(glob)
+		from = c.srv.durable.FirstChange(glob)
 	}
 	if c.savesTree.Load() {
 		c.cfg.Store.Hold(max(from-1, 0))
@@ -82,7 +82,6 @@ type watchStream struct {
 
 	previous   bool // each change includes the version that it replaced
 	sameRights bool // the stream ends when the user's read permissions change
-	discovers  bool // an old Go client discovers nodes with this watch: see isDiscovery
 
 	turn *moveTurn // nil unless the client follows the list of nodes with this watch
 }
@@ -101,7 +100,6 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	}
 
 	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
-	w.discovers = isDiscovery(&c.call)
 	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights
 	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
 		return c.startStream(i, func(ctx context.Context) error {
@@ -177,12 +175,6 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
-		}
-		if w.discovers {
-			r, ok := leaveSignal(w.cfg.Store.View(), w.cfg.Node.ID(), ev)
-			if ok && !w.awaitSend(w.index, &r) {
-				return context.Canceled
-			}
 		}
 		w.sent++
 		if r := watchReply(ev); !w.awaitSend(w.index, &r) {

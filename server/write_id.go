@@ -11,11 +11,8 @@ import (
 
 // writeID returns the id of the current request, a write, if it has one.
 func (c *conn) writeID() (store.WriteID, error) {
-	switch {
-	case !c.call.All(proto.HasID):
+	if !c.call.All(proto.HasID) {
 		return store.WriteID{}, nil
-	case !c.cfg.TakesIDs:
-		return store.WriteID{}, store.ErrStaleStamp
 	}
 	return api.NewWriteID(c.who, c.call.ID, c.call.Stamp)
 }
@@ -41,7 +38,7 @@ func (f *failoverFields) fill(m *proto.Response, s *request, err error) {
 		return
 	}
 
-	if stamp, ok := f.srv.cfg.Store.View().Stamp(); ok && f.srv.cfg.TakesIDs {
+	if stamp, ok := f.srv.cfg.Store.View().Stamp(); ok {
 		m.Stamp = stamp.Append(f.stamp[:0])
 	}
 	if f.spreadMs = int32(f.spread().Milliseconds()); f.spreadMs > 0 {

@@ -183,7 +183,7 @@ func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
 	testenv.SkipIfRace(t)
 	runOnce(t)
 	long := "/" + strings.Repeat("x", 5000)
-	large := strings.Repeat("x", smallMaxValue+1)
+	large := strings.Repeat("x", store.MaxValue+1)
 	for _, path := range []string{
 		"/", "/a", "/a/below", "/d", "/d/x", "/new", "bad", "", "/x/", "/ctl/err", "/ctl/sess/s", long,
 	} {
@@ -195,15 +195,11 @@ func TestTxnDoesNoMoreThanItsVerbs(t *testing.T) {
 	}
 }
 
-// smallMaxValue is the limit for values in sameAlone.
-const smallMaxValue = 1000
-
 // sameAlone checks that a request and a transaction with that one step have the same results in two
 // equal stores.
 func sameAlone(t *testing.T, verb, step *ask) {
 	t.Helper()
-	limit := func(cfg *Config) { cfg.MaxValue = smallMaxValue }
-	one, all := dial(t, startFilledWith(t, limit)), dial(t, startFilledWith(t, limit))
+	one, all := dial(t, startFilledWith(t, nil)), dial(t, startFilledWith(t, nil))
 	one.send(verb)
 	all.send(step)
 	want, got := one.recv(), all.recv()

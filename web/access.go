@@ -140,7 +140,7 @@ func (rq *request) identify() *rights.Login {
 		return rights.AsReader()
 	}
 
-	users := usersOf(rq.cfg.Node)
+	users := rq.users
 	who, ok := rq.cfg.Secrets.Identify(users, []byte(password))
 	if !ok {
 		who, _ = rq.cfg.Secrets.Identify(users, []byte(name+":"+password))

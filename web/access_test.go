@@ -218,7 +218,7 @@ func TestConfigIsChecked(t *testing.T) {
 	_, err := New(Config{})
 	assert.T(t, err != nil)
 	w := newWriter(t, store.Config{})
-	_, err = New(Config{Store: w.Store, MaxStreams: -1})
+	_, err = New(Config{Store: w.Store})
 	assert.T(t, err != nil)
 }
 

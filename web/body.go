@@ -45,7 +45,7 @@ func (rq *request) reserveBody(most int64) error {
 	ctx, cancel := context.WithTimeout(rq.ctx, bodyWait)
 	defer cancel()
 	user := origin.UserOrAddr(rq.who.Author(rq.remoteHost()))
-	release, err := rq.bodyTurns.reserve(ctx, rq.cfg.Bulk, user, bodyCopies*int(most))
+	release, err := rq.bodyTurns.reserve(ctx, &rq.limits.Bulk, user, bodyCopies*int(most))
 	if err != nil {
 		rq.w.Header().Set("Retry-After", "5")
 		return errBodies

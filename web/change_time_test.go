@@ -35,9 +35,8 @@ func TestTimesOfAllFiles(t *testing.T) {
 	}
 	failing, err := store.EncodeSet("/new", nil, store.Missing)
 	assert.Equal(t, nil, err)
-	w.seqn++
-	assert.Equal(t, []error{store.ErrRevMismatch},
-		w.Apply([]store.Entry{{Seqn: w.seqn, Mutation: failing}}, w.seqn, nil))
+	_, results := w.Append(failing)
+	assert.Equal(t, []error{store.ErrRevMismatch}, results)
 
 	s, err := New(Config{Store: w.Store, Node: lone{w}})
 	assert.Equal(t, nil, err)

@@ -24,12 +24,8 @@ var errOnlyAdmins = permissionError(http.StatusForbidden, "only administrators s
 
 // serveClients answers with the busiest clients of all nodes.
 func (rq *request) serveClients() error {
-	node, ok := rq.cfg.Node.(loadNode)
-	switch {
-	case !rq.who.User().IsAdmin():
+	if !rq.who.User().IsAdmin() {
 		return errOnlyAdmins
-	case !ok:
-		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
 	}
 	q := rq.parseQuery("by", "sort", "limit")
 	by, order, limit := q.choice("by", load.Groupings()), q.choice("sort", load.Orders()), q.limit(maxClientRows)
@@ -37,7 +33,7 @@ func (rq *request) serveClients() error {
 		return q.err
 	}
 
-	list := node.Clients(rq.ctx)
+	list := rq.cfg.Node.Clients(rq.ctx)
 	rows := load.Group(list.Clients, by)
 	load.Sort(rows, order)
 	list.Clients = rows[:min(limit, len(rows))]
@@ -50,13 +46,12 @@ const busiestWithin = 500 * time.Millisecond
 // busiestClient describes the client that dominates the cluster's load, for health.Facts.Busiest. It
 // returns "" unless the sender is an administrator.
 func (rq *request) busiestClient() string {
-	node, ok := rq.cfg.Node.(loadNode)
-	if !ok || !rq.who.User().IsAdmin() {
+	if !rq.who.User().IsAdmin() {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(rq.ctx, busiestWithin)
 	defer cancel()
-	return load.Dominant(node.Clients(ctx))
+	return load.Dominant(rq.cfg.Node.Clients(ctx))
 }
 
 // choice returns the value of a parameter, which must be in words. The default is words[0].
@@ -103,8 +98,11 @@ func (rq *request) noteFailedLogin(certificate error) {
 	}
 }
 
-// auditError counts and logs the error of a request if it is a refusal.
+// auditError counts and logs the error of a request if it is a refusal. It ignores dry runs.
 func (rq *request) auditError(err error) {
+	if rq.isDryRun {
+		return
+	}
 	if !api.IsRefusal(err) {
 		p := problemOf(err)
 		if p.status != http.StatusUnauthorized && p.status != http.StatusForbidden {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
@@ -45,7 +46,8 @@ func TestFailedHandshakeIsAudited(t *testing.T) {
 	assert.Equal(t, nil, err)
 	w, lines := newWriter(t, store.Config{}), make(chan string, 10)
 	warn := func(msg string, args ...any) { lines <- fmt.Sprint(msg, args) }
-	_, url := start(t, Config{Store: w.Store, Node: lone{w}, Keys: keys, Warn: warn})
+	w.AuditLog = &audit.Log{Warn: warn}
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}, Keys: keys})
 	conn, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
 	assert.Equal(t, nil, err)
 	defer conn.Close()

@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"net/http"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
@@ -61,10 +60,7 @@ type nodeInfo struct {
 
 // serveCluster answers with this node's view of the cluster, also without a quorum.
 func (rq *request) serveCluster() error {
-	if rq.cfg.Node == nil {
-		return otherError(http.StatusServiceUnavailable, errNoNode.Error())
-	}
-	status, err := api.StatusAfterRead(rq.ctx, rq.cfg.Node.Status, rq.cfg.Node.Sync)
+	status, err := api.StatusAfterRead(rq.ctx, rq.cfg.Node)
 	if err != nil {
 		return err
 	}
@@ -72,11 +68,7 @@ func (rq *request) serveCluster() error {
 	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
 	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
 	if recoveryOf(status).On {
-		var others map[string]*proto.OwnJournal
-		if node, ok := rq.cfg.Node.(journalsNode); ok {
-			others = node.Journals()
-		}
-		c.Journals = describeJournals(status, c.Nodes, others)
+		c.Journals = describeJournals(status, c.Nodes, rq.cfg.Node.Journals())
 	}
 	return rq.send(c)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -21,7 +22,7 @@ import (
 
 // fakeNode is a node whose status the test sets.
 type fakeNode struct {
-	Node
+	apitest.Node
 	mu     sync.Mutex
 	status proto.Status
 	err    error
@@ -242,11 +243,6 @@ func TestClusterOverHTTP(t *testing.T) {
 	assert.Equal(t, http.StatusServiceUnavailable, call(t, "GET", url+"/v1/cluster", "").status)
 }
 
-func TestClusterWithoutNode(t *testing.T) {
-	_, url := start(t, Config{Store: newWriter(t, store.Config{}).Store})
-	assert.Equal(t, http.StatusServiceUnavailable, call(t, "GET", url+"/v1/cluster", "").status)
-}
-
 // setQuota sets the first quota, and waits until the size of its directory is known.
 func (w *writer) setQuota(path, size string) {
 	w.set(path, size)
@@ -258,10 +254,10 @@ func (w *writer) setQuota(path, size string) {
 // full is a node without room.
 type full struct{ lone }
 
-func (full) Commit(context.Context, []byte) (int64, error) {
-	return 0, &store.QuotaError{
+func (full) Propose(ps []api.Proposal) {
+	apitest.Fail(ps, &store.QuotaError{
 		Charge: store.Charge{Quota: store.Quota{File: "/ctl/quota/x", Dir: "/x", Used: 8, Max: 10}, Adds: 3},
-	}
+	})
 }
 
 func TestWithoutRoom(t *testing.T) {

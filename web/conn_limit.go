@@ -17,20 +17,11 @@ import (
 	"github.com/ha/doozer/internal/load"
 )
 
-// ownUnread limits the bytes of answers that clients have not read yet, if the server does not share the
-// limits of a node.
-const ownUnread = 512 << 20
-
-// ownLimits returns the limits for a server that shares none with a node.
-func ownLimits(streams int) *api.Limits {
+// limitsWithoutNode returns the limits of a server whose node has no tree yet. No request waits there.
+func limitsWithoutNode() *api.Limits {
 	files := api.OpenFiles()
 	return api.NewLimits(api.LimitsConfig{
-		HostClients: math.MaxInt,
-		Watches:     streams,
-		Unread:      ownUnread,
-		Requests:    api.PageFiles(files) + min(streams, math.MaxInt/2), // a stream is a request, too
-		Waits:       streams,
-		Spare:       api.SpareFiles(files),
+		HostClients: math.MaxInt, Requests: api.PageFiles(files), Spare: api.SpareFiles(files),
 	})
 }
 

@@ -14,26 +14,20 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 
-// limited is a node with limits, as peer.Local is.
-type limited struct {
-	lone
-	limits *api.Limits
-}
-
-func (n limited) Limits() *api.Limits { return n.limits }
-
 // withLimits returns the configuration for a node with few places for HTTP alone.
 func withLimits(w *writer, clients, unread int) Config {
-	return Config{Store: w.Store, Node: limited{lone{w}, api.NewLimits(api.LimitsConfig{
-		Clients: clients, HostClients: 1 << 20, Watches: 1 << 20, Unread: unread,
+	return Config{Store: w.Store, Node: &apitest.Node{Tree: w.Store, Most: api.LimitsConfig{
+		Clients: clients, HostClients: 1 << 20, Watches: 1 << 20, Buffers: unread,
 		Requests: 4, Waits: 1, Spare: 8, Pages: 1,
-	})}}
+	}}}
 }
 
 // send opens a connection, and sends some text.
@@ -129,6 +123,7 @@ func TestFullNodeCanBeLookedAt(t *testing.T) {
 	cfg := withLimits(w, 2, 1<<20)
 	warnings := make(chan string, 100)
 	cfg.Warn = func(msg string, args ...any) { warnings <- fmt.Sprintln(msg, args) }
+	cfg.Node.(*apitest.Node).AuditLog = &audit.Log{Warn: cfg.Warn}
 	s, url := start(t, cfg)
 	for range 2 {
 		watch(t, url, "")
@@ -148,18 +143,6 @@ func TestFullNodeCanBeLookedAt(t *testing.T) {
 	} {
 		assert.Equal(t, 200, call(t, "GET", url+path, "").status, path)
 	}
-}
-
-// Config.MaxStreams also holds above the places for requests, and streams leave these free.
-func TestOwnLimitsHaveAllTheirStreams(t *testing.T) {
-	const streams = 5000
-	limits := limitsOf(nil, streams)
-	for range streams {
-		assert.Equal(t, nil, limits.BeginWait(new(api.Request)))
-	}
-	last := new(api.Request)
-	assert.Equal(t, nil, limits.BeginRequest(last))
-	assert.NotEqual(t, nil, limits.BeginWait(last))
 }
 
 // The page also opens a watch, to step through the history.
@@ -212,7 +195,7 @@ func TestLongestWaitEndsWithinAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set("/a", "1")
-		_, l := serveOnPipes(t, Config{Store: w.Store})
+		_, l := serveOnPipes(t, configOf(w.Store))
 		c, began := l.dial(), time.Now()
 		io.WriteString(c, "GET /v1/files/a?newer=1&wait=60 HTTP/1.0\r\nHost: localhost\r\n\r\n")
 		answer, err := io.ReadAll(c)

@@ -33,7 +33,7 @@ func TestLastMessageDependsOnClient(t *testing.T) {
 // expectLastMessage checks what a shutdown sends on a connection that has had one request.
 func expectLastMessage(t *testing.T, headers, want string) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := New(Config{Store: newWriter(t, store.Config{}).Store})
+		s, err := New(configOf(newWriter(t, store.Config{}).Store))
 		assert.Equal(t, nil, err)
 		l := newPipes()
 		go s.Serve(l)

@@ -35,7 +35,7 @@ type drainPlanner func(v sight.View, r *services.Record) (services.DrainChange, 
 // drainInstance adds a drain to an instance. The reason of the write is also that of the drain.
 func (rq *request) drainInstance() error {
 	file, host, q := rq.parseDrain("ttl", "force")
-	added, force := services.NewDrain(host, "", rq.reason, q.lifetime("ttl")), q.flag("force")
+	added, force := services.NewDrain(host, "", rq.write.Reason, q.lifetime("ttl")), q.flag("force")
 	if q.err != nil {
 		return q.err
 	}
@@ -133,7 +133,7 @@ func (rq *request) changeDrains(file string, plan drainPlanner) error {
 		if err == nil {
 			return rq.send(drainAnswer{written{file, rev}, change})
 		}
-		if !errors.Is(err, store.ErrRevMismatch) || !rq.id.IsZero() || attempt == drainAttempts {
+		if !errors.Is(err, store.ErrRevMismatch) || !rq.write.ID.IsZero() || attempt == drainAttempts {
 			return api.WithoutStep(err)
 		}
 	}
@@ -146,7 +146,7 @@ func (rq *request) viewBeforeWrite() (sight.View, error) {
 		return sight.View{}, err
 	}
 	v := rq.cfg.Store.View()
-	if first, isRepeated := rq.cfg.Store.Outcome(rq.id.Key); isRepeated {
+	if first, isRepeated := rq.cfg.Store.Outcome(rq.write.ID.Key); isRepeated {
 		var err error
 		if v, err = rq.cfg.Store.At(first.Rev - 1); err != nil {
 			return sight.View{}, api.ErrOutcomeUnknown

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/server/tally"
@@ -23,28 +23,10 @@ type journaled struct {
 	disk *durable.Tracker
 }
 
-func (n journaled) Durable() *durable.Tracker { return n.disk }
-
-func (n journaled) Commit(ctx context.Context, mutation []byte) (int64, error) {
-	rev, err := n.lone.Commit(ctx, mutation)
-	n.update()
-	return rev, err
-}
-
-// update lets the tracker read the tree. Only one goroutine at a time may do that.
-func (n journaled) update() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.disk.Update()
-}
-
 const report = ctl.Saved + "/J"
 
 // save reports that the journal has everything up to a revision.
-func (n journaled) save(rev int64) {
-	n.set(report, strconv.FormatInt(rev, 10))
-	n.update()
-}
+func (n journaled) save(rev int64) { n.set(report, strconv.FormatInt(rev, 10)) }
 
 func startJournaled(t *testing.T) (journaled, string) {
 	n := newJournaled(t)
@@ -61,6 +43,7 @@ func withJournal(w *writer) journaled {
 		return func(map[string]int64) int64 { return rev }
 	})}
 	n.disk.ReadLimit, n.disk.WriteLimit = patience, patience // a test can take that long to report
+	w.Disks = n.disk
 	return n
 }
 
@@ -81,7 +64,6 @@ func TestDurableWrites(t *testing.T) {
 	n, url := startJournaled(t)
 	n.set(ctl.Journals, "J")
 	n.set(ctl.Format, "1") // which the deletion of a directory needs
-	n.update()
 	for _, c := range []struct{ method, path, body string }{
 		{"PUT", "/v1/files/a?durable=1", "x"},
 		{"DELETE", "/v1/files/a?durable=1", ""},
@@ -230,7 +212,6 @@ func TestLatencyIncludesTheDisks(t *testing.T) {
 	n.disk.WriteLimit = 50 * time.Millisecond
 	_, url := start(t, Config{Store: n.Store, Node: n, Counts: counts})
 	n.set(ctl.Journals, "J")
-	n.update()
 	assert.Equal(t, http.StatusGatewayTimeout, call(t, "PUT", url+"/v1/files/a?durable=1", "x").status)
 	got := counts.Writes.Load()
 	assert.T(t, got.N() == 1 && got.Sum >= n.disk.WriteLimit, got)
@@ -239,15 +220,15 @@ func TestLatencyIncludesTheDisks(t *testing.T) {
 // A client that repeats a refused write would hide the latency of all others.
 func TestLatencyOmitsRefusedWrites(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	counted := func(node Node) int {
+	counted := func(node api.Node) int {
 		counts := new(tally.Counters)
 		_, url := start(t, Config{Store: w.Store, Node: node, Counts: counts})
 		call(t, "PUT", url+"/v1/files/x/a", "x")
 		got := counts.Writes.Load()
 		return int(got.N())
 	}
-	assert.Equal(t, 0, counted(full{}))
-	assert.Equal(t, 1, counted(cutOff{}), "an unknown outcome counts")
+	assert.Equal(t, 0, counted(full{lone{w}}))
+	assert.Equal(t, 1, counted(cutOff{lone{w}}), "an unknown outcome counts")
 }
 
 // An answer with a revision ends the rest of the journals, in both modes. Monitoring does not.

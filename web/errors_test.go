@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/store"
 )
 
@@ -67,10 +68,10 @@ func TestPanicsAreAnsweredAndLogged(t *testing.T) {
 }
 
 func TestWaitingAnswersScriptsWithJSON(t *testing.T) {
-	waiting := NewWaiting(true, slog.New(slog.DiscardHandler))
-	waiting.For("10.0.0.1:8046")
+	waiting := NewWaiting("a:1", Config{})
+	waiting.Show(health.ForOthers("10.0.0.1:8046"))
 	w := httptest.NewRecorder()
-	waiting.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "/v1/files/a", nil))
+	waiting.http.Handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/v1/files/a", nil))
 	assert.Equal(t, http.StatusServiceUnavailable, w.Code)
 	assert.Equal(t, `{"error":"READONLY","detail":"This node waits for 10.0.0.1:8046"}`+"\n", w.Body.String())
 }

@@ -170,7 +170,7 @@ func TestWatchesWaitForDisksTogether(t *testing.T) {
 		saved := n.set(ctl.Durable, ctl.DurableOn)
 		n.save(saved)
 		rev := n.set("/a", "")
-		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(1), durable: n.disk}
+		s := &Server{cfg: configOf(n.Store), limits: fewStreams(1), durable: n.disk}
 		g, err := store.CompileGlob("/a")
 		assert.Equal(t, nil, err)
 

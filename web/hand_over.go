@@ -1,6 +1,8 @@
 package web
 
 import (
+	"time"
+
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -22,7 +24,7 @@ func (rq *request) moveRenewals(v store.View, session string) error {
 	}
 
 	renewals := 1
-	if rq.r.Header.Get(leaseHeader) == "" || api.SinceRenewal(v, session) > api.LeaseOf(v, session)/2 {
+	if rq.r.Header.Get(leaseHeader) == "" || time.Since(api.RenewedAt(v, session)) > api.LeaseOf(v, session)/2 {
 		refusal, renewals = nil, 2
 	}
 	if !handOver.TakeTurn(c, countRenewals(rq.cfg.Store, session, renewals)) {

@@ -4,17 +4,17 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -25,9 +25,7 @@ const patience = time.Minute
 type writer struct {
 	t testing.TB
 	*store.Store
-
-	mu   sync.Mutex
-	seqn int64
+	*apitest.Node
 }
 
 func newWriter(t testing.TB, cfg store.Config) *writer {
@@ -36,8 +34,13 @@ func newWriter(t testing.TB, cfg store.Config) *writer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &writer{t: t, Store: s}
+	return writerOf(t, s)
 }
+
+func writerOf(t testing.TB, s *store.Store) *writer { return &writer{t, s, &apitest.Node{Tree: s}} }
+
+// skipTo lets revisions up to rev pass without a change.
+func (w *writer) skipTo(rev int64) { w.Apply(nil, rev, nil) }
 
 func (w *writer) set(path, value string) int64 {
 	w.t.Helper()
@@ -56,15 +59,11 @@ func (w *writer) apply(mutation []byte, err error) int64 {
 	if err != nil {
 		w.t.Error(err) // not Fatal: any goroutine may write
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.seqn++
-	for _, err := range w.Apply([]store.Entry{{Seqn: w.seqn, Mutation: mutation}}, w.seqn, nil) {
-		if err != nil {
-			w.t.Error(err)
-		}
+	rev, results := w.Append(mutation)
+	if results[0] != nil {
+		w.t.Error(results[0])
 	}
-	return w.seqn
+	return rev
 }
 
 // files returns the tree as a page would show it.
@@ -81,9 +80,19 @@ func (w *writer) files() map[string]string {
 	return tree
 }
 
-// start serves cfg until the test ends.
+// configOf returns the configuration of a server for a store, whose node applies each write at once.
+func configOf(st *store.Store) Config { return Config{Store: st, Node: &apitest.Node{Tree: st}} }
+
+func fewStreams(streams int) *api.Limits {
+	return api.NewLimits(apitest.FewStreams(streams).WithDefaults())
+}
+
+// start serves cfg until the test ends. Without a node, it takes one that applies each write at once.
 func start(t *testing.T, cfg Config) (*Server, string) {
 	t.Helper()
+	if cfg.Node == nil {
+		cfg.Node = &apitest.Node{Tree: cfg.Store}
+	}
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -246,15 +255,6 @@ func body(t *testing.T, resp *http.Response) string {
 
 // lone is a Node that is a whole cluster: it applies every write at once.
 type lone struct{ *writer }
-
-func (n lone) Commit(_ context.Context, mutation []byte) (int64, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.seqn++
-	return n.seqn, errors.Join(n.Apply([]store.Entry{{Seqn: n.seqn, Mutation: mutation}}, n.seqn, nil)...)
-}
-
-func (n lone) Sync(context.Context) error { return nil }
 
 func (n lone) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{ID: "lone", Applied: n.View().Applied()}, nil

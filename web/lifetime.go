@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/served"
 )
@@ -16,7 +15,7 @@ func (rq *request) lifetimesFor(q *query, v sight.View) *served.Lifetimes {
 	if q.values.Has("rev") || q.values.Has("at") {
 		v = rq.visible(rq.cfg.Store.View())
 	}
-	return v.Lifetimes(origin.Clock(rq.cfg.Now).Time())
+	return v.Lifetimes(rq.cfg.Node.Now())
 }
 
 // setLifetimeHeaders sets the headers of a file that has a TTL.

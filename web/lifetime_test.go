@@ -18,7 +18,8 @@ func TestTimeLeft(t *testing.T) {
 	now := func() time.Time { return time.Date(2027, 1, 1, 0, 0, 0, int(passed.Load()), time.UTC) }
 	w := newWriter(t, store.Config{})
 	w.set(ctl.Format, "1")
-	_, url := start(t, Config{Store: w.Store, Node: lone{w}, Now: now})
+	w.Clock = now
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	timesOf := func(target string) string {
 		got := call(t, "GET", url+"/v1/files/"+target, "")
 		assert.Equal(t, http.StatusOK, got.status, target)

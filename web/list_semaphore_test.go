@@ -20,7 +20,7 @@ func TestListSemaphore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set("/a", "1")
-		s, err := New(Config{Store: w.Store})
+		s, err := New(configOf(w.Store))
 		assert.Equal(t, nil, err)
 		takeAll := func() (last *request) {
 			for range permitsPerUser {

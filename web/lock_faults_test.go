@@ -14,6 +14,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
@@ -99,7 +101,7 @@ func newPausingCluster(t *testing.T) *pausingCluster {
 	assert.Equal(t, nil, err)
 
 	for i := range 3 {
-		n := pausingNode{lone{newWriter(t, store.Config{})}, c, new(rights.Users)}
+		n := pausingNode{lone{newWriter(t, store.Config{})}, c}
 		n.catchUp()
 		s, err := New(Config{Store: n.Store, Node: n, Secrets: secrets})
 		assert.Equal(t, nil, err)
@@ -206,8 +208,7 @@ func (c *pausingCluster) endWait(file string) {
 
 type pausingNode struct {
 	lone
-	c     *pausingCluster
-	users *rights.Users
+	c *pausingCluster
 }
 
 // pausesKey finds the generator of a request's pauses in its context.
@@ -225,7 +226,7 @@ func (n pausingNode) catchUp() {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	if missing := n.c.log[n.View().Applied():]; len(missing) > 0 {
-		n.users.Change(nil, func() store.View {
+		n.Users().Change(nil, func() store.View {
 			n.Apply(missing, int64(len(n.c.log)), nil)
 			return n.View()
 		})
@@ -239,39 +240,26 @@ func (n pausingNode) Sync(ctx context.Context) error {
 	return nil
 }
 
-func (n pausingNode) Commit(ctx context.Context, mutation []byte) (int64, error) {
-	pauseRequest(ctx)
-	rev, err := n.c.append(mutation)
-	n.catchUp()
-	pauseRequest(ctx)
-	return rev, err
-}
+func (n pausingNode) Propose(ps []api.Proposal) { apitest.Answer(ps, n.commit) }
 
-func (n pausingNode) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (int64, error) {
-	return n.CommitOnce(ctx, who, mutation, store.WriteID{})
-}
-
-// CommitOnce decides again if the user's file changes before the write is applied, as a node does.
-func (n pausingNode) CommitOnce(ctx context.Context, who *rights.Login, m []byte, id store.WriteID) (int64, error) {
-	if who == nil {
-		return n.Commit(ctx, store.Identify(m, &id))
-	}
+// commit decides again if the user's file changes before the write is applied, as a node does.
+func (n pausingNode) commit(p *api.Proposal) (int64, error) {
+	ctx := p.To.(*pendingWrite).ctx
 	for {
-		w := rights.NewGuardedWrite(who)
-		if err := w.Decide(n.View(), m); err != nil {
+		if err := p.Guarded.Decide(n.View(), p.Mutation); err != nil {
 			return 0, err
 		}
-		guarded, err := w.GuardWithID(&id)
+		mutation, err := apitest.Entry(p)
 		if err != nil {
 			return 0, err
 		}
-		rev, err := n.Commit(ctx, guarded)
-		if at, ok := errors.AsType[*store.StepError](err); !ok || at.Step >= int(w.Checks()) {
-			return rev, w.Result(err)
+
+		pauseRequest(ctx)
+		rev, err := n.c.append(mutation)
+		n.catchUp()
+		pauseRequest(ctx)
+		if at, ok := errors.AsType[*store.StepError](err); !ok || at.Step >= int(p.Guarded.Checks()) {
+			return rev, p.Guarded.Result(err)
 		}
 	}
 }
-
-func (n pausingNode) Users() *rights.Users { return n.users }
-
-func (n pausingNode) Spread() time.Duration { return 0 }

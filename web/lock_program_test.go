@@ -216,7 +216,7 @@ func (p *lockProgram) isFromEarlierID(lock string, token int64) bool {
 
 // keyOf returns the key under which the cluster records an id of the program.
 func (p *lockProgram) keyOf(id string) store.WriteKey {
-	who, _ := usersOf(p.c.nodes[0].cfg.Node).LoginByName(p.user)
+	who, _ := p.c.nodes[0].users.LoginByName(p.user)
 	written, err := api.NewWriteID(who, []byte(id), nil)
 	if err != nil {
 		p.c.t.Error(id, err)

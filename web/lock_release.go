@@ -105,7 +105,7 @@ func (rq *request) releaseLock() error {
 	path, q := rq.parseLock("session", "token", "id", "stamp")
 	rq.parseWriteID(q)
 	file, token := path+"/"+q.session()+ownPlace, q.number("token")
-	if token > 0 && !rq.id.IsZero() {
+	if token > 0 && !rq.write.ID.IsZero() {
 		q.fail("a release takes a token or an id, not both")
 	}
 	if q.err != nil {
@@ -117,7 +117,7 @@ func (rq *request) releaseLock() error {
 	switch {
 	case token > 0:
 		rev, err = rq.deletePlace(file, token)
-	case !rq.id.IsZero():
+	case !rq.write.ID.IsZero():
 		rev, err = rq.deletePlaceOnce(file)
 	default:
 		if err = rq.syncUnless(false); err == nil {
@@ -135,7 +135,7 @@ func (rq *request) releaseLock() error {
 // attempts of that request then create no place, because each id is applied only once.
 func (rq *request) deletePlaceOnce(file string) (rev int64, err error) {
 	rev, err = rq.commitDeletion(store.Del, file, false)
-	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
+	first, isRecorded := rq.cfg.Store.Outcome(rq.write.ID.Key)
 	if !isRecorded {
 		return rev, err
 	}

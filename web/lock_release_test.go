@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -57,7 +58,7 @@ func TestTryLeavesQueueBehindHiddenPlace(t *testing.T) {
 	file := "/l/" + s.Name + ownPlace
 	for _, path := range []string{"/l/hidden", file} {
 		set, _ := store.EncodeSet(path, nil, store.Missing)
-		_, err := n.node.Commit(context.Background(), set)
+		_, err := apitest.Write(context.Background(), n.node, set)
 		assert.Equal(t, nil, err)
 	}
 	got := n.ask(userPassword, "POST", "/v1/locks/l?session="+s.Name, "")

@@ -178,9 +178,6 @@ func (rq *request) parseLock(known ...string) (path string, q *query) {
 //   - The session would have to wait, and the argument waits is false.
 //   - The session would have to wait, and the node has no room for another waiting request.
 func (rq *request) joinQueue(lock, file, session string, value []byte, waits bool) error {
-	if rq.cfg.Node == nil {
-		return api.ErrReadonly
-	}
 	if err := rq.cfg.Node.Sync(rq.ctx); err != nil {
 		return err
 	}
@@ -333,7 +330,7 @@ func (rq *request) awaitLock(
 // isOutdatedBy reports whether the request is a stale retry: the session has joined the lock's queue
 // again since the request's write id was first used.
 func (rq *request) isOutdatedBy(v store.View, file string) bool {
-	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
+	first, isRecorded := rq.cfg.Store.Outcome(rq.write.ID.Key)
 	return isRecorded && placeCreatedBy(v, file, first.Rev) <= 0
 }
 
@@ -341,8 +338,8 @@ func (rq *request) isOutdatedBy(v store.View, file string) bool {
 // created with this request's write id. It returns false for a request without an id.
 func (rq *request) isFromOtherID(v store.View, file string) bool {
 	f, exists := v.File(file)
-	first, isRecorded := rq.cfg.Store.Outcome(rq.id.Key)
-	return !rq.id.IsZero() && exists && (!isRecorded || first.Rev != f.Created)
+	first, isRecorded := rq.cfg.Store.Outcome(rq.write.ID.Key)
+	return !rq.write.ID.IsZero() && exists && (!isRecorded || first.Rev != f.Created)
 }
 
 // meetsOtherCampaign reports whether the session's place was created by another request, with a

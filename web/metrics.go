@@ -14,7 +14,6 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
@@ -45,11 +44,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(to chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(c.serving, scrapeTimeout)
 	defer cancel()
-	var st *proto.Status
-	err := errNoNode
-	if node := c.cfg.Node; node != nil {
-		st, err = api.StatusAfterRead(ctx, node.Status, node.Sync)
-	}
+	st, err := api.StatusAfterRead(ctx, c.cfg.Node)
 	if err != nil {
 		to <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server/tally"
@@ -26,9 +27,15 @@ import (
 
 // told is a node that returns a status or an error. If both are nil, it does not answer in time.
 type told struct {
-	Node
+	*apitest.Node
 	status *proto.Status
 	err    error
+}
+
+// node gives n the other methods of a node.
+func (n told) node() told {
+	n.Node = new(apitest.Node)
+	return n
 }
 
 func (n told) Status(ctx context.Context) (*proto.Status, error) {
@@ -111,7 +118,7 @@ func TestMetrics(t *testing.T) {
 	counts.Nodes.Sent.Add(9)
 	counts.Writes.Add(15*time.Microsecond, 3)
 	counts.Writes.Add(time.Hour, 1)
-	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}, Counts: &counts})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node(), Counts: &counts})
 	got := scrape(t, url)
 	for name, want := range map[string]map[string]float64{
 		"build_info":           {"v1": 1},
@@ -166,11 +173,11 @@ func TestMetrics(t *testing.T) {
 // A node that is alone may read without a time limit. A node that reports no status has no metrics.
 func TestMetricsOfOthers(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	_, url := start(t, Config{Store: w.Store, Node: told{status: &proto.Status{LeaseMS: -1}}})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: &proto.Status{LeaseMS: -1}}.node()})
 	text := body(t, get(t, url+"/metrics"))
 	assert.T(t, strings.Contains(text, "\ndoozerd_lease_seconds +Inf\n") &&
 		strings.Contains(text, "\ndoozerd_recovery_on 0\n"), text)
-	_, url = start(t, Config{Store: w.Store, Node: told{err: errors.New("it has ended")}})
+	_, url = start(t, Config{Store: w.Store, Node: told{err: errors.New("it has ended")}.node()})
 	resp := get(t, url+"/metrics")
 	assert.Equal(t, http.StatusInternalServerError, resp.StatusCode)
 	assert.T(t, strings.Contains(body(t, resp), "it has ended"))
@@ -183,7 +190,7 @@ func TestMetricsTakeASecret(t *testing.T) {
 		return map[string]string{"DOOZER_ROSECRET": "read-me", "DOOZER_RWSECRET": "write-me"}[name]
 	})
 	assert.Equal(t, nil, err)
-	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}, Secrets: secrets})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node(), Secrets: secrets})
 	for _, path := range []string{"/metrics", "/v1/stats", "/readyz?verbose"} {
 		assert.Equal(t, http.StatusUnauthorized, get(t, url+path).StatusCode, path)
 		with := strings.Replace(url, "http://", "http://prometheus:read-me@", 1)
@@ -202,7 +209,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.setQuota("/ctl/quota/x", "1kB")
 	w.set("/services/web/a", "10.0.0.1:80")
-	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node()})
 	var want []string
 	for name, f := range scrape(t, url) {
 		if strings.HasPrefix(name, "doozerd_") {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/store"
 )
 
@@ -156,7 +157,8 @@ func TestResumingLeavesNoGap(t *testing.T) {
 
 func TestStreamsAreBounded(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	_, url := start(t, Config{Store: w.Store, MaxStreams: 2})
+	w.Most = apitest.FewStreams(2)
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	open(t, url, "")
 	resp := get(t, url+"/events")
 	refused := get(t, url+"/events")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
@@ -77,7 +78,7 @@ func TestTimeOfCluster(t *testing.T) {
 	p.Set(now.Add(-time.Hour), "/x", "old")
 	p.Set(now.Add(-time.Minute), "/x", "new")
 	n := newGuardedNode(t, p.Store)
-	n.web.cfg.Now = func() time.Time { return now }
+	n.node.Clock = func() time.Time { return now }
 	n.setRules("write /**\n")
 
 	assert.Equal(t, "old", n.ask(userPassword, "GET", "/v1/files/x?at=5m", "").body)
@@ -130,8 +131,7 @@ func TestPastThatIsNotDurable(t *testing.T) {
 		return func(saved map[string]int64) int64 { return saved["n"] }
 	})
 	disks.ReadLimit = time.Millisecond
-	node, _ := startJournaled(t)
-	node.disk = disks
+	node := &apitest.Node{Tree: n.Store, Disks: disks}
 	_, address := start(t, Config{Store: n.Store, Past: past.New(n.Store, n), Node: node})
 
 	read := fmt.Sprint(address, "/v1/files/a?at=", old)

@@ -28,14 +28,9 @@ func (rq *request) serveLive() error {
 	return nil
 }
 
-var errNoNode = errors.New("this web server is not attached to a node")
-
 // statusInTime returns the node's status. The node's loop has to answer, so an answer shows that
 // the loop is running.
 func (rq *request) statusInTime() (*proto.Status, error) {
-	if rq.cfg.Node == nil {
-		return nil, errNoNode
-	}
 	ctx, cancel := context.WithTimeout(rq.ctx, healthTimeout)
 	defer cancel()
 	return rq.cfg.Node.Status(ctx)

@@ -15,6 +15,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -88,7 +89,7 @@ func TestHealth(t *testing.T) {
 		{told{}, 503, 503, "[-]loop failed: it takes no turns\n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: c.node})
+			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: c.node.node()})
 			assert.Equal(t, nil, err)
 			begun := time.Now()
 			ask := func(path string) (int, string) {
@@ -129,7 +130,7 @@ func TestReadyForEtcd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			st := threeMembers()
 			st.Etcd = port
-			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}.node()})
 			assert.Equal(t, nil, err)
 			ask := func(path string) *httptest.ResponseRecorder {
 				w := httptest.NewRecorder()
@@ -168,7 +169,7 @@ func TestReadyWithLinks(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			st := threeMembers()
-			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+			s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}.node()})
 			assert.Equal(t, nil, err)
 			isReady := func(path string) bool {
 				w := httptest.NewRecorder()
@@ -196,7 +197,7 @@ func TestReadyWithMemory(t *testing.T) {
 		"all lack memory, and get more":     {{lack: likeOthers, ready: true}, {lack: alone, ready: true}},
 	} {
 		st := threeMembers()
-		s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+		s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}.node()})
 		assert.Equal(t, nil, err)
 		for i, step := range steps {
 			st.Memory, st.Joining = step.lack, step.joining
@@ -219,9 +220,9 @@ func TestProfiles(t *testing.T) {
 		s.ServeHTTP(w, r)
 		return w.Code
 	}
-	off, err := New(Config{Store: st})
+	off, err := New(configOf(st))
 	assert.Equal(t, nil, err)
-	on, err := New(Config{Store: st, Profile: true})
+	on, err := New(Config{Store: st, Node: &apitest.Node{Tree: st}, Profile: true})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, http.StatusNotFound, ask(off, "127.0.0.1:999", "localhost"))
 	for _, from := range []string{"127.0.0.1:999", "[::1]:999", "[::ffff:127.0.0.1]:999"} {
@@ -264,7 +265,7 @@ func TestHealthChecksReadNothing(t *testing.T) {
 	reads := 0
 	s, err := New(Config{
 		Store: newWriter(t, store.Config{}).Store,
-		Node:  countsReads{told{status: &proto.Status{Member: true, Quorum: 1}}, &reads},
+		Node:  countsReads{told{status: &proto.Status{Member: true, Quorum: 1}}.node(), &reads},
 	})
 	assert.Equal(t, nil, err)
 	for _, c := range []struct {
@@ -280,7 +281,7 @@ func TestHealthChecksReadNothing(t *testing.T) {
 func TestMetricsReportMemoryShortage(t *testing.T) {
 	st := threeMembers()
 	st.Memory = &proto.MemoryShortage{Source: "memory.max", Bytes: 256 << 20, Needed: 1 << 30}
-	s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}})
+	s, err := New(Config{Store: newWriter(t, store.Config{}).Store, Node: told{status: st}.node()})
 	assert.Equal(t, nil, err)
 	series := regexp.MustCompile(`doozerd_health_info\{.*cause="memory".*`).
 		FindString(callDirectly(t, s, "GET", "/metrics", "").body)

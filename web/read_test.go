@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -31,8 +32,8 @@ func (n behind) Sync(context.Context) error {
 // cutOff is a node that hears no majority.
 type cutOff struct{ lone }
 
-func (cutOff) Sync(context.Context) error                    { return api.ErrNoQuorum }
-func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, api.ErrOutcomeUnknown }
+func (cutOff) Sync(context.Context) error { return api.ErrNoQuorum }
+func (cutOff) Propose(ps []api.Proposal)  { apitest.Fail(ps, api.ErrOutcomeUnknown) }
 func (cutOff) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{
 		Quorum:  2,
@@ -86,7 +87,7 @@ func TestWithoutQuorum(t *testing.T) {
 func TestReadOfTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
-		s, err := New(Config{Store: w.Store})
+		s, err := New(configOf(w.Store))
 		assert.Equal(t, nil, err)
 		get := func(query string) *httptest.ResponseRecorder {
 			got := httptest.NewRecorder()

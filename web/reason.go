@@ -19,5 +19,5 @@ func (rq *request) parseReason(q *query) {
 	} else if err := origin.CheckReason(text); err != nil {
 		q.fail("the header %s: %v", reasonHeader, err)
 	}
-	rq.reason = text
+	rq.write.Reason = text
 }

@@ -18,7 +18,7 @@ import (
 func TestWatchesAfterRecoveries(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	for _, first := range []int64{10, 100, 200} {
-		w.seqn = first
+		w.skipTo(first)
 		w.set("/a", "")
 		if first == 100 {
 			w.set(ctl.Lease, "5s") // a status file
@@ -68,7 +68,7 @@ func TestWatchesAfterRecoveries(t *testing.T) {
 func TestNewerReturnsValueThatWentBack(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/a", "older")
-	w.seqn = 200
+	w.skipTo(200)
 	w.set(ctl.ID, "B")
 	w.set(ctl.Lost, "120 200")
 	w.set(ctl.Continues, "A 120 B 200")

@@ -12,7 +12,7 @@ import (
 // An EventSource connects again only after status 200. It must not do so after a final error.
 func TestEventSourceRetriesInOutage(t *testing.T) {
 	r, got := httptest.NewRequest("GET", "http://localhost/v1/watch", nil), httptest.NewRecorder()
-	waiting := NewWaitingNode("a:1", Config{})
+	waiting := NewWaiting("a:1", Config{})
 	r.Header.Set("Accept", "text/event-stream") // as a script does
 	waiting.answer(got, r)
 	assert.Equal(t, http.StatusServiceUnavailable, got.Code)
@@ -32,7 +32,7 @@ func TestEventSourceRetriesInOutage(t *testing.T) {
 // A refused body is read to its end, unless the client waits for permission to send it.
 func TestRefusedBodyIsRead(t *testing.T) {
 	const size = 3 << 20
-	waiting := NewWaitingNode("a:1", Config{})
+	waiting := NewWaiting("a:1", Config{})
 	for _, h := range []http.Handler{waiting.http.Handler, waiting.guard.completeAnswers(http.NotFoundHandler())} {
 		for expect, left := range map[string]int{"": 0, "100-continue": size} {
 			body := strings.NewReader(strings.Repeat("x", size))

@@ -23,16 +23,15 @@ type request struct {
 
 	place *api.Request // the request's share of the node's limits
 
-	id      store.WriteID // the id that makes the request's write repeatable; may be zero
-	reason  string        // the reason that the client gives for its write
-	mayWait time.Duration // how long the write may wait to be batched: see api.RenewalWait
-	waits   bool          // the request counts among its client's watches
+	write api.Write // what the client has sent with its write, except for the steps
+	waits bool      // the request counts among its client's watches
 
 	hasBegun bool // hasLeft has sent the beginning of the answer
 
 	// For the audit log.
 	loginFailed bool   // the request is already logged as a failed login
 	refusedPath string // the path for which a write was refused
+	isDryRun    bool   // the refused write was only a preview
 }
 
 // endpoint serves one kind of request. If it returns an error, it has sent no answer, and the

@@ -18,6 +18,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -76,7 +77,7 @@ func TestSecretForMetrics(t *testing.T) {
 	cfg := Config{Store: w.Store, Node: lone{w}, Secrets: secrets, Profile: true}
 	s, err := New(cfg)
 	assert.Equal(t, nil, err)
-	waiting := NewWaitingNode("a:1", cfg)
+	waiting := NewWaiting("a:1", cfg)
 	var open, told []string
 	routes(t, s, func(pattern string, r *http.Request) {
 		r.SetBasicAuth("prometheus", "monitor")
@@ -85,7 +86,7 @@ func TestSecretForMetrics(t *testing.T) {
 		if got.Code != http.StatusUnauthorized && got.Code != http.StatusForbidden {
 			open = append(open, pattern)
 		}
-		if waiting.tells(r) {
+		if waiting.mayRead(r) {
 			told = append(told, pattern)
 		}
 	})
@@ -99,11 +100,9 @@ func TestWrongSecretsAreNoted(t *testing.T) {
 	secrets, err := access.Config{RW: "rw", OldRW: "before"}.New()
 	assert.Equal(t, nil, err)
 	var log bytes.Buffer
-	s, err := New(Config{
-		Store:   newWriter(t, store.Config{}).Store,
-		Secrets: secrets,
-		Log:     slog.New(slog.NewTextHandler(&log, nil)),
-	})
+	w, logger := newWriter(t, store.Config{}), slog.New(slog.NewTextHandler(&log, nil))
+	w.AuditLog = &audit.Log{Warn: logger.Warn}
+	s, err := New(Config{Store: w.Store, Node: lone{w}, Secrets: secrets, Log: logger})
 
 	assert.Equal(t, nil, err)
 	for _, secret := range []string{"wrong", "rw", "before"} {
@@ -184,7 +183,7 @@ func TestNoRouteReadsEndlessBodies(t *testing.T) {
 // one byte a second.
 func hungUp(t *testing.T, first, slowly string) (took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := New(Config{Store: newWriter(t, store.Config{}).Store})
+		s, err := New(configOf(newWriter(t, store.Config{}).Store))
 		assert.Equal(t, nil, err)
 		l, served := newPipes(), make(chan error, 1)
 		go func() { served <- s.Serve(l) }()

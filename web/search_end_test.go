@@ -15,6 +15,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/proto"
@@ -39,12 +40,12 @@ func TestHalfClosedSearches(t *testing.T) {
 		}
 		m, err := store.EncodeTxn(steps)
 		assert.Equal(t, nil, err)
-		_, err = n.node.Commit(t.Context(), m)
+		_, err = apitest.Write(t.Context(), n.node, m)
 		assert.Equal(t, nil, err)
 	}
 
 	n.ask("rw", "PUT", "/v1/files/services/last/shown", "127.0.0.1:80")
-	who, ok := n.node.users.Login("deploy", []byte(userPassword))
+	who, ok := n.node.Users().Login("deploy", []byte(userPassword))
 	assert.T(t, ok)
 	rightstest.Owe(t, who, time.Hour)
 	for _, address := range []string{

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/services"
@@ -92,7 +91,7 @@ func cutTexts(s *services.Status) {
 
 // setMarkAges tells the records that were read from v how much of the TTLs in their drain marks has passed.
 func (rq *request) setMarkAges(v sight.View, records services.Records) {
-	now := origin.Clock(rq.cfg.Now).Time()
+	now := rq.cfg.Node.Now()
 	lifetimes := v.Lifetimes(now)
 	for _, r := range records {
 		if r.DrainMark.Exists() {

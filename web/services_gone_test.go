@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/services"
@@ -87,7 +88,7 @@ func (r *registrar) addHeartbeats(n int) {
 
 func (r *registrar) askGone(t *testing.T, query string) *proto.GoneList {
 	now := r.now
-	_, url := start(t, Config{Store: r.Store, Now: func() time.Time { return now }})
+	_, url := start(t, Config{Store: r.Store, Node: &apitest.Node{Tree: r.Store, Clock: func() time.Time { return now }}})
 	return parseGone(t, body(t, get(t, url+"/v1/services?gone=1"+query)))
 }
 

@@ -100,7 +100,7 @@ func TestServiceMetrics(t *testing.T) {
 	w.registerChecked("/services/web/c", "0.0.0.0:80")
 	w.set("/ctl/unhealthy/services/web/d", "it fails")
 	w.set("/ctl/drained/services/web/e", "")
-	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node()})
 	assert.Equal(t, map[string]float64{
 		"web healthy": 2, "web no-check": 0, "web unusable": 1, "web unhealthy": 1, "web draining": 0, "web drained": 1,
 	}, series(scrape(t, url)["doozerd_service_instances"]))
@@ -125,7 +125,7 @@ func TestServiceLabelsNameNoInstance(t *testing.T) {
 	}
 	w.set("/services/web/10.0.0.1/80", "h:1")
 	w.set("/services/10.0.0.2:80", "h:1")
-	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}})
+	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node()})
 	got := scrape(t, url)
 	counts := series(got["doozerd_service_instances"])
 	assert.Equal(t, len(services.States()), len(counts))

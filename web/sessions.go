@@ -63,15 +63,15 @@ func (rq *request) beginSession() error {
 	}
 
 	name := rand.Text()
-	if !rq.id.IsZero() {
-		name = base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(rq.id.Key[:])
+	if !rq.write.ID.IsZero() {
+		name = base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(rq.write.ID.Key[:])
 	}
 	return rq.commitSession(name, store.Missing, lease, label)
 }
 
 // leaseHeader has the lease, in milliseconds, that the client of a renewal counts on. If the session's
 // lease is shorter, the renewal is not carried out: if its answer were lost, the session would end while
-// the client still uses its locks. It is a header because older nodes refuse unknown parameters.
+// the client still uses its locks.
 const leaseHeader = "Doozer-Lease-Ms"
 
 // renewSession renews a session for another lease.
@@ -88,7 +88,7 @@ func (rq *request) renewSession() error {
 	if err := rq.moveRenewals(v, name); err != nil {
 		return err
 	}
-	rq.mayWait = api.RenewalWait(v, name, api.SinceRenewal(v, name))
+	rq.write.Renewed = api.RenewedAt(v, name)
 	if text := rq.r.Header.Get(leaseHeader); text == "" {
 		err = rq.commitSession(name, store.Clobber, 0, "")
 	} else if leastMS, invalid := strconv.ParseUint(text, 10, 63); invalid == nil {

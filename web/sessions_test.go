@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -13,8 +12,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
@@ -183,9 +182,9 @@ type overtaken struct {
 	by func()
 }
 
-func (n overtaken) Commit(ctx context.Context, mutation []byte) (int64, error) {
+func (n overtaken) Propose(ps []api.Proposal) {
 	n.by()
-	return n.lone.Commit(ctx, mutation)
+	n.lone.Propose(ps)
 }
 
 func TestRaiseMovesNoWaiterThatHasBecomeFirst(t *testing.T) {
@@ -203,9 +202,9 @@ func TestRaiseMovesNoWaiterThatHasBecomeFirst(t *testing.T) {
 // and answers the second.
 type repeating struct{ lone }
 
-func (n repeating) Commit(ctx context.Context, mutation []byte) (int64, error) {
-	_, _ = n.lone.Commit(ctx, mutation)
-	return n.lone.Commit(ctx, mutation)
+func (n repeating) Propose(ps []api.Proposal) {
+	n.Append(ps[0].Mutation)
+	n.lone.Propose(ps)
 }
 
 // Two equal requests that arrive together both get the lock.
@@ -278,7 +277,8 @@ func waitForWaiter(t *testing.T, s *Server) {
 func TestNoRoomToWaitForLock(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set(ctl.Sessions+"/s", "")
-	s, url := start(t, Config{Store: w.Store, Node: lone{w}, MaxStreams: 1})
+	w.Most = apitest.FewStreams(1)
+	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	assert.Equal(t, nil, s.limits.BeginWait(new(api.Request)))
 	rev := w.set("/l/first", "")
 	for _, method := range []string{"POST", "GET"} {
@@ -343,9 +343,11 @@ type gathering struct {
 	count *atomic.Int32
 }
 
-func (n gathering) CommitGathered(ctx context.Context, _ *rights.Login, m []byte, _ time.Duration) (int64, error) {
-	n.count.Add(1)
-	return n.Commit(ctx, m)
+func (n gathering) Propose(ps []api.Proposal) {
+	if ps[0].MayWait > 0 {
+		n.count.Add(1)
+	}
+	n.lone.Propose(ps)
 }
 
 func TestOnlyRenewalsOnScheduleWait(t *testing.T) {
@@ -384,9 +386,9 @@ type lowering struct {
 	tree *writer
 }
 
-func (n lowering) Commit(ctx context.Context, mutation []byte) (int64, error) {
+func (n lowering) Propose(ps []api.Proposal) {
 	n.tree.set(ctl.Lease, "2s")
-	return n.lone.Commit(ctx, mutation)
+	n.lone.Propose(ps)
 }
 
 func TestRenewalNeverShortensTheAssumedLease(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,17 +13,15 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-type ailingNode struct {
-	lone
-	isSick atomic.Bool
-}
+// spreading is a node with many clients.
+type spreading struct{ lone }
 
-func (n *ailingNode) Sickness() (time.Duration, bool) { return 300 * time.Millisecond, n.isSick.Load() }
+func (spreading) Spread() time.Duration { return 300 * time.Millisecond }
 
 func TestSickNodeMarksAnswersAndBeats(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/a", "x")
-	node := &ailingNode{lone: lone{w}}
+	node := spreading{lone{w}}
 	s, url := start(t, Config{Store: w.Store, Node: node, ID: "N1"})
 	watch := get(t, url+"/v1/watch?glob=/a")
 	stream := bufio.NewReader(watch.Body)
@@ -34,7 +31,7 @@ func TestSickNodeMarksAnswersAndBeats(t *testing.T) {
 	assert.Equal(t, "", watch.Header.Get(sickHeader))
 	ready := get(t, url+"/readyz").StatusCode
 
-	node.isSick.Store(true)
+	node.Sick.Store(true)
 	for path, status := range map[string]int{
 		"/v1/files/a": http.StatusOK, "/v1/files/b": http.StatusNotFound, "/v1/watch?glob=/a": http.StatusOK,
 	} {

@@ -53,7 +53,7 @@ func stuck(t *testing.T) (s *Server, browser net.Conn, served chan error) {
 	t.Helper()
 	w := newWriter(t, store.Config{})
 	w.set("/a", "1")
-	s, err := New(Config{Store: w.Store})
+	s, err := New(configOf(w.Store))
 	assert.Equal(t, nil, err)
 	l := newPipes()
 	served = make(chan error, 1)

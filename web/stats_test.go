@@ -51,7 +51,7 @@ func TestSamples(t *testing.T) {
 
 func TestStats(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	s, err := New(Config{Store: w.Store}) // it does not run, so it takes no samples itself
+	s, err := New(configOf(w.Store)) // it does not run, so it takes no samples itself
 	assert.Equal(t, nil, err)
 	s.stats.addSample(sample{Writes: 1, Reads: 2, Events: 3, WriteP50: 4, WriteP99: 5, ReadP50: 6, ReadP99: 7})
 	var got struct {

@@ -26,8 +26,8 @@ func TestHandshakesOutliveListener(t *testing.T) {
 		assert.Equal(t, nil, err)
 		l, err := network.Listen("127.0.0.1:0")
 		assert.Equal(t, nil, err)
-		page := NewWaitingNode("node", Config{Keys: keys})
-		go page.ServeWithKeys(t.Context(), l)
+		page := NewWaiting("node", Config{Keys: keys})
+		go page.Serve(t.Context(), l)
 
 		dial := func() net.Conn {
 			nc, err := network.Dial(t.Context(), l.Addr().String())

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"mime"
 	"net/http"
-	"slices"
 
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/text/strictjson"
@@ -74,33 +73,25 @@ func (rq *request) serveTxn() error {
 // author and the time together have to fit into the change's fields.
 const maxNote = 900
 
-// addNoteAndTag attaches metadata from two headers to the steps: Doozer-Note to those that set or delete
-// a file, and Doozer-Tag also to range deletions. While the tree's format cannot store metadata, it
-// ignores the headers, as nodes of older releases do.
+// addNoteAndTag takes metadata from two headers: Doozer-Note for the steps that set or delete a file, and
+// Doozer-Tag for the whole write. The header's note only describes the write, so the write does not wait
+// for a tree of format 0 to become able to store it.
 func (rq *request) addNoteAndTag(steps []store.Step) error {
 	note, err := rq.base64Header("Doozer-Note", maxNote)
 	if err != nil {
 		return err
 	}
-	tag, err := rq.base64Header("Doozer-Tag", origin.MaxTag)
-	if err != nil || rq.cfg.Store.View().Format() == 0 {
+	if rq.write.Tag, err = rq.base64Header("Doozer-Tag", origin.MaxTag); err != nil {
 		return err
 	}
+	if len(note) == 0 || rq.cfg.Store.View().Format() == 0 {
+		return nil
+	}
 
-	var ofRange []byte
-	if len(tag) > 0 {
-		ofRange = origin.AppendTag(nil, tag)
-	}
-	ofFile := ofRange
-	if len(note) > 0 {
-		ofFile = origin.AppendNote(slices.Clip(ofRange), note)
-	}
+	encoded := origin.AppendNote(nil, note)
 	for i := range steps {
-		switch steps[i].Kind {
-		case store.Set, store.Del:
-			steps[i].Fields = ofFile
-		case store.DelRange:
-			steps[i].Fields = ofRange
+		if steps[i].Kind == store.Set || steps[i].Kind == store.Del {
+			steps[i].Fields = encoded
 		}
 	}
 	return nil

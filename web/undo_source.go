@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/internal/undo"
@@ -103,7 +102,7 @@ func (s *undoSource) LastChange(ctx context.Context, path string) (_ int64, err 
 func (s *undoSource) FirstKept(context.Context) int64 { return s.rq.cfg.Store.FirstKept() + 1 }
 
 // Now implements undo.Source.
-func (s *undoSource) Now(context.Context) time.Time { return origin.Clock(s.rq.cfg.Now).Time() }
+func (s *undoSource) Now(context.Context) time.Time { return s.rq.cfg.Node.Now() }
 
 // scanBatch is how many changes History takes from the store at a time.
 const scanBatch = 1000

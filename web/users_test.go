@@ -2,7 +2,6 @@ package web
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
@@ -25,42 +25,10 @@ import (
 // userPassword is the secret of all users in these tests.
 const userPassword = "a secret of twenty-six letters"
 
-// loneWithUsers is a lone node whose tree can have users.
-type loneWithUsers struct {
-	lone
-	users *rights.Users
-}
-
-func (n loneWithUsers) Users() *rights.Users { return n.users }
-
-func (n loneWithUsers) Commit(ctx context.Context, mutation []byte) (rev int64, err error) {
-	n.users.Change(nil, func() store.View {
-		rev, err = n.lone.Commit(ctx, mutation)
-		return n.View()
-	})
-	return rev, err
-}
-
-func (n loneWithUsers) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (int64, error) {
-	if who == nil {
-		return n.Commit(ctx, mutation)
-	}
-	w := rights.NewGuardedWrite(who)
-	if err := w.Decide(n.View(), mutation); err != nil {
-		return 0, err
-	}
-	guarded, err := w.Guard()
-	if err != nil {
-		return 0, err
-	}
-	rev, err := n.Commit(ctx, guarded)
-	return rev, w.Result(err)
-}
-
 // guardedNode is a node with the secrets "rw" and "ro", for tests of users.
 type guardedNode struct {
 	t    *testing.T
-	node loneWithUsers
+	node lone
 	web  *Server
 	url  string
 
@@ -68,7 +36,7 @@ type guardedNode struct {
 }
 
 func newGuardedNode(t *testing.T, st *store.Store) *guardedNode {
-	n := &guardedNode{t: t, node: loneWithUsers{lone{&writer{Store: st, seqn: st.View().Applied()}}, new(rights.Users)}}
+	n := &guardedNode{t: t, node: lone{writerOf(t, st)}}
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	n.web, n.url = start(t, Config{Store: st, Node: n.node, Secrets: secrets})
@@ -107,7 +75,6 @@ func TestUserSeesNoHiddenFiles(t *testing.T) {
 		for range 20 {
 			p.Commit(rightstest.RandomSteps(r)...)
 		}
-		all.node.seqn, own.node.seqn = p.All.View().Applied(), p.Own.View().Applied()
 		for _, address := range readAddresses(p.All.View().Applied()) {
 			about := fmt.Sprintf("seed %d: %s\n%s", seed, address, rules)
 			got := callDirectly(t, all.web, "GET", address, "", "Authorization", basic("deploy", userPassword))
@@ -441,7 +408,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 func (n *guardedNode) commit(steps []store.Step) {
 	m, err := store.EncodeTxn(steps)
 	assert.Equal(n.t, nil, err)
-	_, err = n.node.Commit(n.t.Context(), m)
+	_, err = apitest.Write(n.t.Context(), n.node, m)
 	assert.Equal(n.t, nil, err)
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
 )
@@ -46,7 +45,7 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 // the request is about. check returns an error if the sender may read none of them.
 func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
 	rev, local := q.number("rev"), q.flag("local")
-	pastRev, pastTime := q.moment(origin.Clock(rq.cfg.Now).Time())
+	pastRev, pastTime := q.moment(rq.cfg.Node.Now())
 
 	all, err := rq.cfg.Store.View(), q.err
 	switch {
@@ -88,7 +87,7 @@ func (rq *request) presentView(path string, local bool) (store.View, error) {
 // syncUnless waits until the store is recent enough for a linearizable read. If local is true, it
 // returns at once, and so needs no quorum.
 func (rq *request) syncUnless(local bool) error {
-	if local || rq.cfg.Node == nil {
+	if local {
 		return nil
 	}
 	return rq.cfg.Node.Sync(rq.ctx)
@@ -142,7 +141,7 @@ func (rq *request) viewAt(path string, rev int64) (store.View, error) {
 // may wait.
 func (s *Server) checkReached(ctx context.Context, rev int64) error {
 	st := s.cfg.Store
-	if rev <= st.View().Applied() || s.cfg.Node == nil || s.cfg.Node.Sync(ctx) != nil {
+	if rev <= st.View().Applied() || s.cfg.Node.Sync(ctx) != nil {
 		return nil
 	}
 	// Wait a little longer, because Sync does not wait for the latest revisions if they are no-ops.

@@ -15,45 +15,36 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 )
 
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but
-// not ready. Show and For may be called from any goroutine.
+// not ready. Show may be called from any goroutine.
 type Waiting struct {
 	addr string
 	why  atomic.Pointer[proto.Wait]
 	// guard is a Server that never serves. It holds the Config, including the TLS keys, and lets Waiting
 	// reuse the access checks for hosts, client certificates and secrets.
-	guard *Server
-	// If tell is set, *tell decides for all clients whether answers say why the node waits. If it is nil,
-	// only clients with read access get the reason.
-	tell    *bool
+	guard   *Server
 	metrics http.Handler
 	http    *http.Server
 	conns   *connSet
 	log     *slog.Logger
 }
 
-// NewWaiting returns a Waiting. If tell is true, its answers say what the node waits for.
-func NewWaiting(tell bool, log *slog.Logger) *Waiting {
-	w := NewWaitingNode("this node", Config{Log: log})
-	w.tell = &tell
-	return w
-}
-
-// NewWaitingNode returns a Waiting for the node at addr. It serves the reason and /metrics to the
+// NewWaiting returns a Waiting for the node at addr. It serves the reason and /metrics to the
 // senders that a Server with cfg would let read, except for users, since those are in the tree. Of
 // cfg it uses Log, Hosts, Secrets, Keys, ClientKeys and Metrics.
-func NewWaitingNode(addr string, cfg Config) *Waiting {
+func NewWaiting(addr string, cfg Config) *Waiting {
 	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
 	w := &Waiting{
 		addr:  addr,
-		guard: &Server{cfg: cfg, hosts: ownhosts.New(cfg.Hosts...)},
+		guard: &Server{cfg: cfg, users: new(rights.Users), hosts: ownhosts.New(cfg.Hosts...)},
 		log:   cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
-		conns: newConnSet(ownLimits(0)),
+		conns: newConnSet(limitsWithoutNode()),
 	}
 	w.Show(health.ForOthers(health.ForCluster))
 	w.metrics = newMetricsHandler(waitingCollector{w}, cfg.Metrics)
@@ -61,14 +52,6 @@ func NewWaitingNode(addr string, cfg Config) *Waiting {
 	w.http = w.conns.newServer(http.HandlerFunc(w.answer), w.log)
 	w.http.WriteTimeout, w.http.IdleTimeout = readTimeout, time.Second
 	return w
-}
-
-// tells reports whether the sender of a request may learn why the node waits.
-func (w *Waiting) tells(r *http.Request) bool {
-	if w.tell != nil {
-		return *w.tell
-	}
-	return w.mayRead(r)
 }
 
 // answer answers any request while the node has no tree. Except for the reports on the node's own state,
@@ -89,7 +72,7 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case w.needsPrompt(r):
 		out.Header().Set("WWW-Authenticate", basicChallenge)
 		http.Error(out, "not ready", http.StatusUnauthorized)
-	case !w.tells(r):
+	case !w.mayRead(r):
 		refuse("not ready")
 	case path == "/metrics":
 		w.metrics.ServeHTTP(out, r)
@@ -143,21 +126,12 @@ func (c waitingCollector) Collect(to chan<- prometheus.Metric) { healthMetrics(t
 // Show sets why the node waits.
 func (w *Waiting) Show(why proto.Wait) { w.why.Store(&why) }
 
-// For sets what the node waits for. Unlike Show, it takes the plain text that peer.Config.Waiting
-// receives.
-func (w *Waiting) For(whom string) { w.Show(health.WaitInWords(whom)) }
-
-// Serve answers requests on l until l is closed, and adds no TLS. It logs no error if ctx has
-// ended. Shutdown has to follow.
+// Serve answers requests on l until l is closed, with TLS if the Config has Keys. It logs no error if ctx
+// has ended. Shutdown has to follow.
 func (w *Waiting) Serve(ctx context.Context, l net.Listener) {
-	if err := w.http.Serve(l); ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
+	if err := w.http.Serve(w.conns.withTLS(l, &w.guard.cfg, w.http)); ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
 		w.log.Error("the HTTP server stopped", "err", err)
 	}
-}
-
-// ServeWithKeys is like Serve, and adds TLS if the Config has Keys.
-func (w *Waiting) ServeWithKeys(ctx context.Context, l net.Listener) {
-	w.Serve(ctx, w.conns.withTLS(l, &w.guard.cfg, w.http))
 }
 
 // Shutdown answers the requests in progress. If ctx ends first, it closes their connections and

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
@@ -38,8 +39,8 @@ func TestWaitingTellsReaders(t *testing.T) {
 		{"another name", Config{}, "other.test", "", false},
 		{"no certificate", Config{Secrets: secrets, Keys: keys, ClientKeys: true}, "localhost", "rw", false},
 	} {
-		w := NewWaitingNode("a:1", c.cfg)
-		w.For("b:1")
+		w := NewWaiting("a:1", c.cfg)
+		w.Show(health.ForOthers("b:1"))
 		ask := func(path string) *httptest.ResponseRecorder {
 			r, got := httptest.NewRequest("GET", "http://"+c.host+path, nil), httptest.NewRecorder()
 			if c.secret != "" {
@@ -70,14 +71,14 @@ func TestWaitingAsksBrowserForSecret(t *testing.T) {
 	assert.Equal(t, nil, err)
 	r, got := httptest.NewRequest("GET", "http://localhost/", nil), httptest.NewRecorder()
 	r.Header.Set("Accept", "text/html,*/*")
-	NewWaitingNode("a:1", Config{Secrets: secrets}).answer(got, r)
+	NewWaiting("a:1", Config{Secrets: secrets}).answer(got, r)
 	assert.Equal(t, http.StatusUnauthorized, got.Code)
 	assert.Equal(t, basicChallenge, got.Header().Get("WWW-Authenticate"))
 	assert.Equal(t, "not ready\n", got.Body.String())
 }
 
 func TestWaitingPageHasCommandOnItsOwnLine(t *testing.T) {
-	w, got := NewWaitingNode("a:1", Config{}), httptest.NewRecorder()
+	w, got := NewWaiting("a:1", Config{}), httptest.NewRecorder()
 	const command = "doozerd -follow K"
 	w.Show(proto.Wait{Cause: proto.ReasonConflict, For: "any words and " + command, Commands: []string{command}})
 	w.answer(got, httptest.NewRequest("GET", "http://localhost/", nil))

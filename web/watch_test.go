@@ -11,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/sight"
 	"github.com/ha/doozer/store"
@@ -91,7 +92,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		var said []string
 		f := watchStream{
 			period:  usualBeat,
-			Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
+			Server:  &Server{cfg: configOf(w.Store), limits: fewStreams(1)},
 			changes: sight.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
 				said = append(said, string(p))
@@ -130,7 +131,7 @@ func TestWatchTooLate(t *testing.T) {
 	var said []string
 	f := watchStream{
 		period:  usualBeat,
-		Server:  &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)},
+		Server:  &Server{cfg: configOf(w.Store), limits: fewStreams(1)},
 		changes: sight.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
 			for range 300 { // meanwhile the history moves past the client
@@ -148,7 +149,8 @@ func TestWatchTooLate(t *testing.T) {
 
 func TestWatchesAreStreams(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	s, url := start(t, Config{Store: w.Store, MaxStreams: 1})
+	w.Most = apitest.FewStreams(1)
+	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	open(t, url, "")
 	got := call(t, "GET", url+"/v1/watch", "")
 	assert.Equal(t, http.StatusServiceUnavailable, got.status)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
@@ -129,7 +130,8 @@ func TestSharedWatchEndsAlone(t *testing.T) {
 
 func TestSharedWatchesCountAndAreHandedOver(t *testing.T) {
 	w := newWriter(t, store.Config{})
-	s, url := start(t, Config{Store: w.Store, MaxStreams: 2})
+	w.Most = apitest.FewStreams(2)
+	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	one := watchAfter("/a", 0)
 	r := openShared(t, url, one, one, one)
 	assert.Equal(t, 1, strings.Count(r.next(0).data+r.next(1).data+r.next(2).data, "NODE_FULL"))
@@ -191,7 +193,7 @@ func TestSharedWatchWaitsForDisks(t *testing.T) {
 		saved := n.set(ctl.Durable, ctl.DurableOn)
 		n.save(saved)
 		rev := n.set("/a", "")
-		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}
+		s := &Server{cfg: configOf(n.Store), limits: fewStreams(2), durable: n.disk}
 		heard := runShared(t, s, saved, "/a", "/b")
 		assert.T(t, !strings.Contains(heard(), "watch: 0"))
 		time.Sleep(usualBeat)
@@ -211,7 +213,7 @@ func TestHandOverContinuesWhenWatchEnds(t *testing.T) {
 		saved := n.set(ctl.Durable, ctl.DurableOn)
 		n.save(saved)
 		rev := n.set("/a", "")
-		s := &Server{cfg: Config{Store: n.Store}, limits: ownLimits(2), durable: n.disk}
+		s := &Server{cfg: configOf(n.Store), limits: fewStreams(2), durable: n.disk}
 		heard := runShared(t, s, saved, "/a", "/b")
 		heard()
 		for range 50 { // the first watch waits for the disks, and falls off the history
@@ -229,7 +231,7 @@ func TestHandOverContinuesWhenWatchEnds(t *testing.T) {
 func TestQuietPositionStaysInHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{History: 20})
-		heard := runShared(t, &Server{cfg: Config{Store: w.Store}, limits: ownLimits(1)}, 0, "/quiet")
+		heard := runShared(t, &Server{cfg: configOf(w.Store), limits: fewStreams(1)}, 0, "/quiet")
 		heard()
 		for range 50 {
 			w.set("/busy", "")
@@ -242,7 +244,7 @@ func TestQuietPositionStaysInHistory(t *testing.T) {
 // Streams that have begun at different times beat together, and none later than its period.
 func TestBeatsShareWakeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{cfg: Config{Store: newWriter(t, store.Config{}).Store}, limits: ownLimits(2)}
+		s := &Server{cfg: configOf(newWriter(t, store.Config{}).Store), limits: fewStreams(2)}
 		first := runShared(t, s, 0, "/a")
 		first()
 		time.Sleep(beatGrid / 2)

@@ -20,18 +20,14 @@ import (
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/lockqueue"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
-
-// DefaultMaxStreams is the limit on open streams if neither Config nor its Node sets one. A node's
-// limits always leave room for at least this many streams.
-const DefaultMaxStreams = api.HTTPWatches
 
 // These limits apply to each request. A stream lifts readTimeout and writeTimeout, and sets its own
 // deadline for each write.
@@ -45,24 +41,17 @@ const (
 // Config configures a Server.
 type Config struct {
 	Store *store.Store // the node's store; required
-	Node  Node         // the node; nil: writes fail, and reads use the current state of this store
+	Node  api.Node     // required
 	Name  string       // the cluster's name, for the page's bar
 	ID    string       // the node's id, for the page's bar and the header Doozer-Node
 	Log   *slog.Logger // nil: nothing is logged
 	Past  *past.Reader // answers reads with the URL parameter "at"; nil: from the history of the store alone
-
-	// Now returns the cluster's time. It provides the times of changes, and the base for an age in the
-	// URL parameter "at". If Now is nil, the machine's clock is used.
-	Now func() time.Time
 
 	// Warn logs a line that any client can cause, so it should drop some when there are many. nil:
 	// Log.Warn.
 	Warn func(msg string, args ...any)
 
 	Counts *tally.Counters // the node's counters; nil: new ones
-
-	// Bulk limits the memory for large request bodies; nil: no limit.
-	Bulk *proto.ReadBufferBudget
 
 	// Profile enables the program's profiles under /debug/pprof, for this machine only.
 	Profile bool
@@ -84,11 +73,6 @@ type Config struct {
 
 	// Metrics are shown under /metrics in addition to those of the node.
 	Metrics []prometheus.Collector
-
-	// MaxStreams limits the streams that are open at once. Further ones get status 503. 0: the
-	// server shares the limits on clients and watches with Node, if that is a peer.Local. Otherwise
-	// DefaultMaxStreams.
-	MaxStreams int
 }
 
 // Server serves the page. Its methods may be called from any goroutine.
@@ -101,6 +85,7 @@ type Server struct {
 	limits   *api.Limits
 	conns    *connSet
 	audit    *audit.Log
+	users    *rights.Users
 	durable  *durable.Tracker // nil: writes cannot be durable
 	mux      http.ServeMux
 	patterns []string // the routes of mux, which a test compares with the documentation
@@ -131,13 +116,10 @@ type Server struct {
 	endStreams func()          // cancels the context serving
 }
 
-// New returns a Server. It fails if cfg has no store or a negative limit.
+// New returns a Server. It fails if cfg has no store or no node.
 func New(cfg Config) (*Server, error) {
-	if cfg.Store == nil {
-		return nil, errors.New("web: config without a store")
-	}
-	if cfg.MaxStreams < 0 {
-		return nil, errors.New("web: MaxStreams is negative")
+	if cfg.Store == nil || cfg.Node == nil {
+		return nil, errors.New("web: Store and Node are required")
 	}
 	cfg.Secrets = cmp.Or(cfg.Secrets, access.Open())
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
@@ -152,9 +134,10 @@ func New(cfg Config) (*Server, error) {
 		hosts:   ownhosts.New(cfg.Hosts...),
 		epoch:   rand.Text()[:8],
 		began:   time.Now(),
-		limits:  limitsOf(cfg.Node, cfg.MaxStreams),
-		durable: trackerOf(cfg.Node),
-		audit:   auditOf(cfg.Node, cfg.Warn),
+		limits:  cfg.Node.Limits(),
+		durable: cfg.Node.Durable(),
+		audit:   cfg.Node.Audit(),
+		users:   cfg.Node.Users(),
 	}
 	s.conns = newConnSet(s.limits)
 	s.conns.load, s.conns.audit = &cfg.Counts.HTTP, s.audit
@@ -224,18 +207,4 @@ func (l onceListener) Close() error { return l.close() }
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.endStreams()
 	return s.conns.shutdown(ctx, s.http)
-}
-
-// Node is the part of a node that the page needs in addition to the store. Its methods are called
-// from many goroutines, and return when their context ends at the latest. server.ErrorCode knows
-// their errors.
-type Node interface {
-	// Commit makes the cluster agree on a mutation. It returns once the mutation is applied here,
-	// as revision rev.
-	Commit(ctx context.Context, mutation []byte) (rev int64, err error)
-	// Sync returns once the store is recent enough for linearizable reads that began before the
-	// call.
-	Sync(ctx context.Context) error
-	// Status returns the state of the node, and its view of the members.
-	Status(ctx context.Context) (*proto.Status, error)
 }

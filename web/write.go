@@ -5,16 +5,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -125,7 +121,7 @@ func (rq *request) refuseFile(path string) error {
 		return nil
 	}
 	// This request is a retry, and the file was created after the first attempt.
-	if _, isRepeated := rq.cfg.Store.Outcome(rq.id.Key); isRepeated {
+	if _, isRepeated := rq.cfg.Store.Outcome(rq.write.ID.Key); isRepeated {
 		return nil
 	}
 	_, err := rq.durable.AwaitView(rq.ctx, v, path, began)
@@ -173,72 +169,65 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 }
 
 // commitSteps makes the cluster apply all steps, or none, if the sender may write them. It also waits
-// until the write is durable if toDisk is true, or if durable.Tracker.NeedOfWrite requires that anyway.
+// until the write is durable if toDisk is true, or if the write needs that anyway. An error names the
+// failed step, as that of a client's transaction does.
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
-	rq.addOrigin(steps)
-	mutation, err := store.EncodeTxn(steps)
+	w := rq.write
+	w.Who, w.Author, w.NumbersSteps, w.ToDisk = rq.who, rq.who.Author(rq.remoteHost()), true, toDisk
+	p, open, err := w.Prepare(rq.cfg.Node, rq.cfg.Store.View(), steps)
 	if err != nil {
 		return 0, err
-	}
-	if rq.cfg.Node == nil {
-		return 0, api.ErrReadonly
-	}
-	var extra origin.ExtraStep
-	if rq.reason != "" {
-		mutation, extra = origin.AddReason(rq.cfg.Store.View(), mutation, rq.reason)
-	}
-	need, err := rq.durable.NeedOfWrite(mutation, toDisk)
-	if err != nil {
-		return 0, err
-	}
-	if !canCommitAs(rq.cfg.Node, rq.who) {
-		return 0, rights.ErrDenied
 	}
 
 	began := time.Now()
-	result := api.WriteResult{Need: need}
-	result.Rev, result.Err = rq.commitMutation(mutation)
-	result.Settle(rq.cfg.Store, rq.id.Key, mutation)
-	rev, err = result.Rev, result.Err
-	if err != nil && api.IsRefusal(err) {
-		rq.refusedPath = audit.RefusedPath(mutation, err)
+	// The node itself records the latency of a batched renewal, without its deliberate delay.
+	pending := &pendingWrite{Waiter: api.NewWaiter(), ctx: rq.ctx, isTimedHere: p.MayWait == 0}
+	rev, err = pending.commit(rq.cfg.Node, p)
+	o := open.Settle(rq.cfg.Store, p.Mutation, rev, err)
+	rq.refusedPath, rq.isDryRun = o.RefusedPath, o.IsDryRun
+	if !w.ID.IsZero() {
+		rq.setFailoverHeaders(rq.w.Header()) // Refresh the revision in stampHeader, since the write may have taken long.
 	}
-	err = extra.Renumber(err)
-	if rq.reason != "" && err == nil && origin.KeptReason(rq.cfg.Store.View(), rev) {
+	if o.ReasonKept {
 		rq.w.Header().Set(reasonKeptHeader, "1")
 	}
-	if wait, waits := api.BeginDiskWait(rq.durable, result.Need, rev, err, time.Now()); waits {
+
+	rev, err = o.Rev, o.Err
+	if wait, waits := api.BeginDiskWait(rq.durable, &o, time.Now()); waits {
 		err = rq.awaitDurable(&wait)
 	}
 	wasProposed := rev > 0 || errors.Is(err, api.ErrOutcomeUnknown) || rq.ctx.Err() != nil
-	// The node itself records the latency of a batched renewal, without its deliberate delay.
-	if wasProposed && rq.mayWait == 0 {
+	if wasProposed && pending.isTimedHere {
 		rq.cfg.Counts.Writes.Add(time.Since(began), 1)
 	}
 	if err != nil && rq.ctx.Err() != nil {
 		return rev, api.ErrOutcomeUnknown
 	}
-	if result.Recorded {
+	if o.Recorded {
 		rq.w.Header().Set(recordedHeader, "1")
 	}
 	return rev, err
 }
 
-// addOrigin prepends the author and time to the fields of all steps that change files, if the tree's
-// format can store them.
-func (rq *request) addOrigin(steps []store.Step) {
-	from, ok := origin.Clock(rq.cfg.Now).Now(rq.cfg.Store.View(), rq.who.Author(rq.remoteHost()))
-	if !ok {
-		return
-	}
-	fields := slices.Clip(from.AppendFields(nil))
-	for i := range steps {
-		if !steps[i].Kind.IsCheck() {
-			// All steps share one slice of fields, except those with a note or a tag, for which append
-			// makes a copy.
-			steps[i].Fields = append(fields, steps[i].Fields...)
-		}
-	}
+// pendingWrite is a write for which the goroutine of a request waits.
+type pendingWrite struct {
+	api.Waiter
+	ctx         context.Context // the context of the request
+	isTimedHere bool            // the request records the latency, including its wait for the disks
+}
+
+// commit proposes p, and waits until the node has applied or refused it, or the request has ended.
+func (w *pendingWrite) commit(node api.Node, p api.Proposal) (rev int64, err error) {
+	p.To = w
+	node.Propose([]api.Proposal{p})
+	node.Hurry()
+	return w.Await(w.ctx)
+}
+
+// CompleteTimed implements api.TimedCompleter.
+func (w *pendingWrite) CompleteTimed(tag uint64, seqn int64, err error, _ time.Time, _ time.Duration) bool {
+	w.Complete(tag, seqn, err)
+	return w.isTimedHere
 }
 
 // awaitDurable waits until the write w is as durable as its answer requires, or until its deadline, and

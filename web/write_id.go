@@ -6,12 +6,11 @@ import (
 	"strconv"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/store"
 )
 
 // A write with the parameters id and stamp can be sent again, and happens once. They are URL parameters
-// because a proxy may drop headers, and an older node would silently ignore them.
+// because a proxy may drop headers.
 
 // The headers of answers.
 const (
@@ -30,10 +29,10 @@ const (
 )
 
 // freshStamp returns the cluster and its current revision as a store.Stamp in hex, which clients send
-// with the ids of later writes. It returns "" if write ids are not in use.
+// with the ids of later writes. It returns "" while the tree's format has no ids.
 func (s *Server) freshStamp() string {
 	stamp, ok := s.cfg.Store.View().Stamp()
-	if _, takesIDs := s.cfg.Node.(failoverNode); !ok || !takesIDs {
+	if !ok {
 		return ""
 	}
 	var room [store.StampLen]byte
@@ -46,10 +45,8 @@ func (s *Server) setFailoverHeaders(h http.Header) {
 		h.Set(stampHeader, stamp)
 		h.Set(sessionIDsHeader, "1")
 	}
-	if node, ok := s.cfg.Node.(failoverNode); ok {
-		if spread := node.Spread(); spread > 0 {
-			h.Set(spreadHeader, strconv.FormatInt(spread.Milliseconds(), 10))
-		}
+	if spread := s.cfg.Node.Spread(); spread > 0 {
+		h.Set(spreadHeader, strconv.FormatInt(spread.Milliseconds(), 10))
 	}
 }
 
@@ -73,7 +70,7 @@ func (rq *request) parseWriteID(q *query) {
 	case err != nil || text != "" && len(stamp) != store.StampLen:
 		q.fail("the parameter stamp is invalid: use the value of the response header %s", stampHeader)
 	default:
-		if rq.id, err = api.NewWriteID(rq.who, []byte(id), stamp); err != nil {
+		if rq.write.ID, err = api.NewWriteID(rq.who, []byte(id), stamp); err != nil {
 			q.fail("%v", err)
 		}
 	}
@@ -83,21 +80,6 @@ func (rq *request) parseWriteID(q *query) {
 // identifies only one write. The second write needs conditions that make it safe to repeat.
 func (rq *request) withoutID() *request {
 	further := *rq
-	further.id = store.WriteID{}
+	further.write.ID = store.WriteID{}
 	return &further
-}
-
-// commitMutation commits the request's write, with its id if it has one.
-func (rq *request) commitMutation(mutation []byte) (rev int64, err error) {
-	ctx := origin.WithAuthor(rq.ctx, rq.who.Author(rq.remoteHost()))
-	if rq.id.IsZero() {
-		return commitAs(ctx, rq.cfg.Node, rq.who, mutation, rq.mayWait)
-	}
-	node, ok := rq.cfg.Node.(failoverNode)
-	if !ok {
-		return 0, store.ErrStaleStamp
-	}
-	rev, err = node.CommitOnce(ctx, rq.who, mutation, rq.id)
-	rq.setFailoverHeaders(rq.w.Header()) // Refresh the revision in stampHeader, since the write may have taken long.
-	return rev, err
 }

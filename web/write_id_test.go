@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"crypto/rand"
 	"net/http"
 	"strings"
@@ -11,15 +10,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/store"
 )
 
 type nodeWithIDs struct{ journaled }
-
-func (n nodeWithIDs) CommitOnce(ctx context.Context, _ *rights.Login, m []byte, id store.WriteID) (int64, error) {
-	return n.Commit(ctx, store.Identify(m, &id))
-}
 
 func (n nodeWithIDs) Spread() time.Duration { return 300 * time.Millisecond }
 
@@ -84,10 +77,6 @@ func TestBadIDsWriteNothing(t *testing.T) {
 		assert.T(t, got.header.Get(recordedHeader) == "" && got.header.Get(stampHeader) != "", got.header)
 	}
 	assert.Equal(t, "", n.files()["/a"])
-
-	_, without := start(t, Config{Store: n.Store, Node: n.journaled})
-	got := call(t, "PUT", without+"/v1/files/a?"+newID(), "x")
-	assert.T(t, got.status == http.StatusConflict && got.header.Get(stampHeader) == "", got)
 }
 
 // In the fast mode, the release of a lock waits for the disks. By the tree after it, it would not.

@@ -15,7 +15,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -192,15 +191,6 @@ func TestValueLimit(t *testing.T) {
 	assert.Equal(t, 2, len(w.files())) // with /ctl/format
 }
 
-// Without a node nothing can be written.
-func TestStoreAlone(t *testing.T) {
-	w := newWriter(t, store.Config{})
-	_, url := start(t, Config{Store: w.Store})
-	got := call(t, "PUT", url+"/v1/files/x", "two")
-	assert.Equal(t, http.StatusServiceUnavailable, got.status)
-	assert.Equal(t, `{"error":"READONLY","detail":"read-only"}`, got.body)
-}
-
 // noticed is a body that records whether it was read.
 type noticed struct {
 	io.Reader
@@ -219,8 +209,9 @@ func TestLargeBodiesWaitForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set("/ctl/format", "1")
-		bulk := &proto.ReadBufferBudget{Most: 2 * bodyCopies * store.MaxValue}
-		s, err := New(Config{Store: w.Store, Node: lone{w}, Bulk: bulk})
+		w.Most.Buffers = 2 * bodyCopies * store.MaxValue
+		bulk := &w.Limits().Bulk
+		s, err := New(Config{Store: w.Store, Node: lone{w}})
 		assert.Equal(t, nil, err)
 		put := func(size int) (int, int) {
 			begun := 0
@@ -258,7 +249,8 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 		const size = 2 * smallBody
 		w := newWriter(t, store.Config{})
 		w.set("/ctl/format", "1")
-		s, err := New(Config{Store: w.Store, Node: lone{w}, Bulk: &proto.ReadBufferBudget{Most: 2 * bodyCopies * size}})
+		w.Most.Buffers = 2 * bodyCopies * size
+		s, err := New(Config{Store: w.Store, Node: lone{w}})
 		assert.Equal(t, nil, err)
 		put := func(from string) int {
 			ctx, answered := context.WithCancel(t.Context())

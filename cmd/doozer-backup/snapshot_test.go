@@ -86,8 +86,7 @@ func TestCopiesOfUser(t *testing.T) {
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
-	users := new(rights.Users)
-	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets, Users: users})
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	plain := strings.Repeat("x", rights.MinSecret)
@@ -98,7 +97,7 @@ func TestCopiesOfUser(t *testing.T) {
 		n.Write(ctl.ID, "ID")
 		n.Write(rights.FilePath("all"), secret.String()+"\nread /**")
 		n.Write(rights.FilePath("admin"), secret.String()+"\nadmin")
-		assert.Equal(t, 0, len(users.Change(nil, st.View)))
+		assert.Equal(t, 0, len(n.Users().Change(nil, st.View)))
 	})
 
 	for _, c := range []struct {

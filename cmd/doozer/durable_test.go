@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -45,7 +46,7 @@ func (l *powerSwitch) cut() {
 func serveWithJournal(t *testing.T, addr, id, origin string) (*fakenode.Node, *powerSwitch) {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
-	files := &fakenode.Node{Store: st}
+	files := &fakenode.Node{Node: &apitest.Node{Tree: st}}
 	assert.Equal(t, nil, files.Write(ctl.ID, id))
 	assert.Equal(t, nil, files.Write(ctl.Origin, origin+" 1"))
 	assert.Equal(t, nil, files.Write(ctl.Journals, "J1"))
@@ -56,7 +57,7 @@ func serveWithJournal(t *testing.T, addr, id, origin string) (*fakenode.Node, *p
 	l, err := net.Listen("tcp", addr)
 	assert.Equal(t, nil, err)
 	power := &powerSwitch{Listener: l}
-	n, end, err := fakenode.ServeAt(power, server.Config{Store: st, Durable: disks})
+	n, end, err := fakenode.ServeAt(power, server.Config{Store: st, Node: &apitest.Node{Disks: disks}})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	return n, power

@@ -73,7 +73,7 @@ func startModelNode(t *testing.T) *modelNode {
 		Addr: "10.0.1.1:8046", Secrets: secrets, Fill: 2 * time.Second, Timeout: time.Minute, Pulse: time.Minute,
 	})[0]
 	n.page, err = web.New(web.Config{
-		Store: n.node.Store, Node: n.node.Local, Past: n.node.Past, Now: n.node.Local.Now, Secrets: secrets,
+		Store: n.node.Store, Node: n.node.Local, Past: n.node.Past, Secrets: secrets,
 	})
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { assert.Equal(t, nil, n.page.Shutdown(context.Background())) })

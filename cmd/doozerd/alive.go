@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 )
 
 const (
@@ -131,7 +131,7 @@ func (h *healthChecks) checkNode() string {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), h.within)
 	defer cancel()
-	if _, err := (*node).Status(ctx); err != nil && !errors.Is(err, server.ErrReadonly) {
+	if _, err := (*node).Status(ctx); err != nil && !errors.Is(err, api.ErrReadonly) {
 		return err.Error()
 	}
 	return aliveAnswer

@@ -118,7 +118,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 // watching the TLS files, and sets up the name service.
 func (d *daemon) hookIntoNode(opt *options) {
 	cfg := d.cfg
-	cfg.WaitingFor, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
+	cfg.Waiting, cfg.Ready, cfg.GivesUp = d.nodeWaits, d.nodeStarted, d.nodeGivesUp
 	d.waitsFor.Store(new(health.ForOthers(health.ForCluster)))
 	cfg.WhyWaiting = func() string { return d.wait().Clause }
 	if cfg.Keys != nil {

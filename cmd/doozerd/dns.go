@@ -57,7 +57,7 @@ func (p *prepared) startDNS(ctx context.Context) *dnsPart {
 func (d *dnsPart) follow(s peer.Started) {
 	ctx := d.tree.beginNext()
 	if d.server != nil {
-		d.parts.Go(func() { d.server.Follow(ctx, s.Store, s.Local.Durable(), s.Local.Warn) })
+		d.parts.Go(func() { d.server.Follow(ctx, s.Store, s.Local.Durable(), s.Warn) })
 	}
 }
 

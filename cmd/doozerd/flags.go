@@ -190,13 +190,13 @@ func (opt *options) addLimitFlags(fs *flag.FlagSet) {
 	fs.Var((*quantity.Size)(withDefault(&cfg.MaxBytes, 1e9)), "max-bytes",
 		"the size limit of the tree, in `bytes`, as in 64MB; 0: none. If unset, the machine's memory limits it too. "+
 			"The lowest limit among the members applies")
-	fs.Var((*countOrZero)(&cfg.MaxClients), "max-clients",
+	fs.Var((*countOrZero)(&cfg.Limits.Clients), "max-clients",
 		"the maximum `number` of TCP clients and waiting HTTP requests. 0 means 50000, but at most three "+
 			"quarters of ulimit -n. A full node still has room for 256 HTTP requests, and for 16 TCP clients: local ones, "+
 			"and the checks of a roll")
-	fs.Var((*countOrZero)(&cfg.MaxHostClients), "max-clients-host",
+	fs.Var((*countOrZero)(&cfg.Limits.HostClients), "max-clients-host",
 		"the maximum `number` of clients per address; 0: no separate limit")
-	fs.Var((*countOrZero)(&cfg.MaxWatches), "max-watches",
+	fs.Var((*countOrZero)(&cfg.Limits.Watches), "max-watches",
 		"the maximum `number` of watches and other waiting requests. 0 means 200000. A full node still has "+
 			"room for 256 over HTTP")
 }

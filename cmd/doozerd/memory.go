@@ -34,7 +34,7 @@ type room struct {
 	fits    int64
 	tree    int64 // the default of -max-bytes
 	history int64 // the default of -histbytes
-	buffers int64 // the memory for connections' buffers: peer.Config.MaxBuffers
+	buffers int64 // the memory for connections' buffers: api.LimitsConfig.Buffers
 	log     int64 // the memory for the consensus log: peer.Config.LogBytes
 	journal int64 // the heap of doozer-backup, if it shares the memory
 }
@@ -141,7 +141,7 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 
 	r := smallestRoom(limits)
 	debug.SetMemoryLimit(min(soft, r.heap))
-	cfg.MaxBuffers, cfg.LogBytes = int(r.buffers), r.log
+	cfg.Limits.Buffers, cfg.LogBytes = int(r.buffers), r.log
 	if !opt.given["histbytes"] {
 		cfg.HistoryBytes = r.history
 	}

@@ -63,7 +63,7 @@ func openPage(begun *prepared, opt *options, cfg *peer.Config, metrics []prometh
 // serveWaiting begins to serve the placeholder page that replaces the web UI while the node waits for
 // its cluster.
 func (f *pageServer) serveWaiting() {
-	page := web.NewWaitingNode(waitingAddr(f.cfg), web.Config{
+	page := web.NewWaiting(waitingAddr(f.cfg), web.Config{
 		Log:        f.cfg.Log,
 		Hosts:      f.hosts(),
 		Secrets:    f.cfg.Secrets,
@@ -73,7 +73,7 @@ func (f *pageServer) serveWaiting() {
 	})
 	f.waiting.Store(page)
 	f.replacePage(func(accepting context.Context) {
-		page.ServeWithKeys(accepting, f.listener.Until(accepting))
+		page.Serve(accepting, f.listener.Until(accepting))
 	}, page.Shutdown)
 }
 
@@ -134,15 +134,13 @@ func (f *pageServer) serveNode(s peer.Started) error {
 		Store:      s.Store,
 		Node:       s.Local,
 		Past:       s.Past,
-		Now:        s.Local.Now,
 		Name:       s.Cluster,
 		ID:         s.ID,
 		Log:        f.cfg.Log,
 		Hosts:      f.hosts(),
 		Secrets:    f.cfg.Secrets,
 		Counts:     s.Counts,
-		Bulk:       s.Bulk,
-		Warn:       s.Local.Warn,
+		Warn:       s.Warn,
 		Profile:    f.opt.pprof,
 		Keys:       f.cfg.Keys,
 		ClientKeys: f.cfg.ClientKeys,

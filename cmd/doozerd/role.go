@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 
-	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/internal/api"
 )
 
 // roleAttrs returns the attributes of the log line "doozerd serves" that say whether the node votes. A
 // node that has joined with only -peers follows, which surprises an operator who wanted another member.
-func roleAttrs(ctx context.Context, node *peer.Local) []any {
+func roleAttrs(ctx context.Context, node api.Node) []any {
 	status, err := node.Status(ctx)
 	switch {
 	case err != nil: // the node is ending

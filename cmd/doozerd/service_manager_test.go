@@ -15,9 +15,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -79,7 +79,7 @@ func (s sick) Status(ctx context.Context) (*proto.Status, error) {
 		return nil, ctx.Err()
 	}
 	if s.ended {
-		return nil, server.ErrReadonly
+		return nil, api.ErrReadonly
 	}
 	return &proto.Status{
 		Cluster: "c",

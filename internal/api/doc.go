@@ -5,6 +5,8 @@
 //
 // # Where a rule is
 //
+//	what does a node do for its ports?             node.go: Node
+//	how is a write proposed and answered?          write.go: Write
 //	may another client or watch begin?             limits.go: Limits
 //	may a watch cross a recovery?                  watch_start.go: Watch
 //	what are an error's code, detail and status?   errors.go: the table problems
@@ -27,11 +29,10 @@
 //
 // This package decides, and its callers wait. The server answers by callbacks, and allocates nothing for
 // the decisions about an ordinary read or write. Package web blocks the goroutine of the request. So the
-// functions here start no goroutine, read and write no connection, and only StatusAfterRead blocks.
+// functions here start no goroutine, read and write no connection, and block only if they take a context.
 //
 // # Imports
 //
 // This package imports neither server, web nor peer. So the parts of a node can return its errors
-// without depending on a protocol. Other modules cannot import it: server/compat.go exports the names
-// that they use.
+// without depending on a protocol.
 package api

@@ -56,17 +56,15 @@ type DiskWait struct {
 	Deadline time.Time // when the wait times out: see LateError
 }
 
-// BeginDiskWait returns the DiskWait for a write that has just been applied, with revision rev and the
-// result err. It returns false if the client may have its answer at once. A write that used no revision
-// never waits. In the durable mode a refused write waits too, because its error reveals the state of the
-// tree.
+// BeginDiskWait returns the DiskWait for a write that has just ended. It returns false if the client may
+// have its answer at once. A write that used no revision never waits. In the durable mode a refused write
+// waits too, because its error reveals the state of the tree.
 //
 // A write that has changed nothing gives the journals no reason to sync, but its client learns a
 // revision. BeginDiskWait therefore wakes idle journals, without making the answer wait for that
 // revision.
-func BeginDiskWait(
-	t *durable.Tracker, need durable.Need, rev int64, err error, now time.Time,
-) (w DiskWait, waits bool) {
+func BeginDiskWait(t *durable.Tracker, o *Outcome, now time.Time) (w DiskWait, waits bool) {
+	need, rev, err := o.Need, o.Rev, o.Err
 	if rev <= 0 || !t.IsOn() || need == durable.AtOnce {
 		return DiskWait{}, false
 	}

@@ -86,15 +86,15 @@ func TestWhichWritesWait(t *testing.T) {
 		{ctl.DurableOn, durable.OnDisk, store.ErrRevMismatch, true, false},
 	} {
 		n := newNode(t, c.mode)
-		w, waits := BeginDiskWait(n.tracker, c.need, n.set("/a", ""), c.err, time.Now())
+		w, waits := BeginDiskWait(n.tracker, &Outcome{Need: c.need, Rev: n.set("/a", ""), Err: c.err}, time.Now())
 		if waits != c.waits || w.InBothModes() != c.both {
 			t.Errorf("the write waits: %v, in both modes: %v; want %+v", waits, w.InBothModes(), c)
 		}
 	}
 
-	_, waits := BeginDiskWait(newNode(t, ctl.DurableOn).tracker, durable.OnDisk, 0, ErrReadonly, time.Now())
+	_, waits := BeginDiskWait(newNode(t, ctl.DurableOn).tracker, &Outcome{Need: durable.OnDisk, Rev: 0, Err: ErrReadonly}, time.Now())
 	assert.Equal(t, false, waits, "a write that used no revision")
-	_, waits = BeginDiskWait(nil, durable.OnDisk, 1, nil, time.Now())
+	_, waits = BeginDiskWait(nil, &Outcome{Need: durable.OnDisk, Rev: 1, Err: nil}, time.Now())
 	assert.Equal(t, false, waits, "a write in a cluster without journals")
 }
 
@@ -102,12 +102,12 @@ func TestEndOfDiskWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, ctl.DurableOn)
 		rev := n.set("/a", "")
-		w, _ := BeginDiskWait(n.tracker, durable.ByMode, rev, nil, time.Now())
+		w, _ := BeginDiskWait(n.tracker, &Outcome{Need: durable.ByMode, Rev: rev, Err: nil}, time.Now())
 		assert.Equal(t, rev, w.Until)
 		assert.Equal(t, n.tracker.WriteLimit, time.Until(w.Deadline))
 		assert.Tf(t, errors.Is(w.LateError(), durable.ErrLate), "the error is %v, want ErrLate", w.LateError())
 
-		refused, _ := BeginDiskWait(n.tracker, durable.ByMode, rev, store.ErrRevMismatch, time.Now())
+		refused, _ := BeginDiskWait(n.tracker, &Outcome{Need: durable.ByMode, Rev: rev, Err: store.ErrRevMismatch}, time.Now())
 		assert.Equal(t, store.ErrRevMismatch, refused.LateError())
 	})
 }
@@ -119,7 +119,7 @@ func TestDecisionsDoNotAllocate(t *testing.T) {
 	watches := smallLimits(nil)
 	allocs := testing.AllocsPerRun(100, func() {
 		LocalView(n.tracker, n.store.View(), "/a")
-		BeginDiskWait(n.tracker, durable.ByMode, rev, nil, time.Now())
+		BeginDiskWait(n.tracker, &Outcome{Need: durable.ByMode, Rev: rev, Err: nil}, time.Now())
 		if watches.AdmitWatch(Watcher{}) == nil {
 			watches.ReleaseWatch()
 		}

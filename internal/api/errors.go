@@ -104,8 +104,7 @@ func ProblemOf(err error) Problem {
 }
 
 // Describe returns how a response reports an error. If a step of a transaction failed, the detail has
-// its number, counted from 1. The reason is empty if the code says all that a program needs. The reason
-// is not a field of Problem, because package server exports that type, which must stay compatible.
+// its number, counted from 1. The reason is empty if the code says all that a program needs.
 func Describe(err error) (Problem, proto.Reason) {
 	at, ok := errors.AsType[*store.StepError](err)
 	if !ok {

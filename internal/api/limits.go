@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
 	"sync"
@@ -51,13 +53,25 @@ const (
 	HTTP
 )
 
-// LimitsConfig has the sizes of a Limits. None has a default.
+// The default limits of a node. doc/dev/bench-appendix.md has the memory of an idle connection.
+const (
+	DefaultMaxClients = 50_000
+	DefaultMaxWatches = 200_000
+	DefaultStrangers  = 1024
+
+	defaultBuffers     = 512 << 20
+	defaultConnWatches = 1024
+)
+
+// LimitsConfig has the sizes of a Limits, from the flags of doozerd to the ports.
 type LimitsConfig struct {
 	// These limits apply to TCP and HTTP together.
 	Clients     int // the limit on all clients: -max-clients
 	HostClients int // the limit on clients per IP address: -max-clients-host
 	Watches     int // the limit on all watches: -max-watches
-	Unread      int // bytes of responses that clients have not read yet
+	// Buffers limits the bytes of responses that clients have not read yet, and separately those of
+	// incomplete requests longer than 64 KiB. Beyond it, slow clients are disconnected.
+	Buffers int
 
 	// These limits apply only to TCP.
 	ConnWatches int // watches on one connection
@@ -72,6 +86,23 @@ type LimitsConfig struct {
 	// are reserved for monitoring: health checks, metrics and the web UI.
 	Spare int
 	Pages int // how many monitoring slots the web UI's streams may take
+}
+
+// WithDefaults returns the sizes with the default of a node for each that is zero.
+func (most LimitsConfig) WithDefaults() LimitsConfig {
+	files := OpenFiles()
+	return LimitsConfig{
+		Clients:     cmp.Or(most.Clients, DefaultMaxClients),
+		HostClients: cmp.Or(most.HostClients, math.MaxInt),
+		Watches:     cmp.Or(most.Watches, DefaultMaxWatches),
+		Buffers:     cmp.Or(most.Buffers, defaultBuffers),
+		ConnWatches: cmp.Or(most.ConnWatches, defaultConnWatches),
+		Strangers:   cmp.Or(most.Strangers, DefaultStrangers),
+		Requests:    cmp.Or(most.Requests, PageFiles(files)),
+		Waits:       cmp.Or(most.Waits, HTTPWatches),
+		Spare:       cmp.Or(most.Spare, SpareFiles(files)),
+		Pages:       cmp.Or(most.Pages, SpareFiles(files)/4),
+	}
 }
 
 // Limits decides which connections, clients and watches a node accepts, over TCP and HTTP together.
@@ -93,8 +124,7 @@ type LimitsConfig struct {
 //  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go,
 //     web/admission.go, web/shared_stream.go and cmd/doozer-etcd/sender.go. The user of a TCP connection
 //     can change, so each watch has to remember for whom it was counted.
-//  3. Pass its size to LimitsConfig as -max-watches does: from cmd/doozerd through peer.Config and
-//     server.Config. A web server without a node has its own sizes, in web/conn_limit.go.
+//  3. Add its size to LimitsConfig and WithDefaults, and its flag to cmd/doozerd/flags.go.
 //  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run "make
 //     manifests".
 //
@@ -103,8 +133,9 @@ type LimitsConfig struct {
 //
 // The methods may be called from any goroutine.
 type Limits struct {
-	HandOver HandOver         // moves the clients to other nodes at shutdown
-	Balancer balance.Balancer // spreads TCP and HTTP clients over the members
+	HandOver HandOver               // moves the clients to other nodes at shutdown
+	Balancer balance.Balancer       // spreads TCP and HTTP clients over the members
+	Bulk     proto.ReadBufferBudget // the memory for large requests
 
 	most LimitsConfig
 
@@ -128,8 +159,11 @@ func (u hostUse) clients() int { return u.tcp + u.waiting }
 
 // NewLimits returns the Limits of a node without clients.
 func NewLimits(most LimitsConfig) *Limits {
-	return &Limits{most: most, hosts: make(map[netip.Addr]hostUse)}
+	return &Limits{most: most, Bulk: proto.ReadBufferBudget{Most: most.Buffers}, hosts: make(map[netip.Addr]hostUse)}
 }
+
+// Most returns the sizes of the limits.
+func (l *Limits) Most() LimitsConfig { return l.most }
 
 // AdmitClient makes a pending TCP connection a client. The error matches ErrFull, and its text has the
 // cause for the log. After a nil result, the caller must call ReleaseClient.
@@ -209,13 +243,13 @@ func (l *Limits) ReleaseWatch() {
 
 // UnreadRoom records how many bytes of responses the clients of a port have not read yet, and returns
 // the port's limit for those bytes. Beyond the limit, the port has to disconnect its slow readers. Each
-// port may always use half of LimitsConfig.Unread, so the port that has filled the memory makes room,
+// port may always use half of LimitsConfig.Buffers, so the port that has filled the memory makes room,
 // whichever port calls first.
 func (l *Limits) UnreadRoom(port Port, unread int) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unread[port] = unread
-	return max(l.most.Unread/2, l.most.Unread-(l.unread[TCP]+l.unread[HTTP]-unread))
+	return max(l.most.Buffers/2, l.most.Buffers-(l.unread[TCP]+l.unread[HTTP]-unread))
 }
 
 // Usage is the state of a Limits.

@@ -19,7 +19,7 @@ var hostA, hostB = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.
 
 // smallLimits returns limits with few places, after a change of their sizes.
 func smallLimits(change func(*LimitsConfig)) *Limits {
-	most := LimitsConfig{Clients: 10, HostClients: 99, Watches: 99, Unread: 100, ConnWatches: 5, Strangers: 3,
+	most := LimitsConfig{Clients: 10, HostClients: 99, Watches: 99, Buffers: 100, ConnWatches: 5, Strangers: 3,
 		Requests: 6, Waits: 2, Spare: 4, Pages: 1}
 	if change != nil {
 		change(&most)

@@ -14,10 +14,10 @@ const (
 	maxRenewalWait = 100 * time.Millisecond
 )
 
-// RenewalWait returns how long a session's renewal may be delayed to batch it with other renewals. since
+// renewalWait returns how long a session's renewal may be delayed to batch it with other renewals. since
 // is the time since the session's previous renewal. Only a renewal on the usual schedule is delayed: a
 // late client has no time to lose, and a delay would throttle a client that renews more often.
-func RenewalWait(v store.View, session string, since time.Duration) time.Duration {
+func renewalWait(v store.View, session string, since time.Duration) time.Duration {
 	sessions, _ := v.Stat(ctl.Sessions)
 	lease := LeaseOf(v, session)
 	if sessions < gatherFrom || since < lease/6 || since > lease/2 {
@@ -26,9 +26,9 @@ func RenewalWait(v store.View, session string, since time.Duration) time.Duratio
 	return min(lease/60, maxRenewalWait)
 }
 
-// SinceRenewal estimates how long ago a session was renewed, from the deadline in its file. The result
-// depends on another node's clock, so it must not be used to expire a session.
-func SinceRenewal(v store.View, session string) time.Duration {
+// RenewedAt estimates when a session was last renewed, from the deadline in its file. The result depends
+// on another node's clock, so it must not be used to expire a session.
+func RenewedAt(v store.View, session string) time.Time {
 	text, _ := v.Get(ctl.Sessions + "/" + session)
-	return time.Since(ctl.ParseSession(string(text)).Deadline.Add(-LeaseOf(v, session)))
+	return ctl.ParseSession(string(text)).Deadline.Add(-LeaseOf(v, session))
 }

@@ -32,39 +32,31 @@ func NewWriteID(who *rights.Login, id, stamp []byte) (store.WriteID, error) {
 	return store.WriteID{Key: store.WriteKey(sum[:]), Stamp: store.DecodeStamp(stamp)}, nil
 }
 
-// WriteResult is how an attempt of a write has ended.
-type WriteResult struct {
-	Rev      int64
-	Err      error
-	Need     durable.Need
-	Recorded bool // the result is final: every attempt of the write gets it
-}
-
-// Settle replaces the error of an attempt by the outcome that the store has recorded for the write, if
-// any. The retry of a successful write is therefore not refused, for example by a quota that the write
+// takeRecorded replaces the error of an attempt by the outcome that the store has recorded for the write,
+// if any. The retry of a successful write is therefore not refused, for example by a quota that the write
 // itself has filled. mutation is the write without the check steps that the node adds. A write without
 // an id keeps its result.
-func (r *WriteResult) Settle(st *store.Store, key store.WriteKey, mutation []byte) {
+func (o *Outcome) takeRecorded(st *store.Store, key store.WriteKey, mutation []byte) {
 	if key == (store.WriteKey{}) {
 		return
 	}
-	if r.Err == nil {
-		r.Recorded = true
+	if o.Err == nil {
+		o.Recorded = true
 		return
 	}
 
 	switch first, ok := st.Outcome(key); {
 	case ok:
-		if first.Rev != r.Rev {
-			r.Need = durable.NeedOfRepeat(r.Need, mutation)
+		if first.Rev != o.Rev {
+			o.Need = durable.NeedOfRepeat(o.Need, mutation)
 		}
-		r.Rev, r.Err, r.Recorded = first.Rev, first.Err, true
+		o.Rev, o.Err, o.Recorded = first.Rev, first.Err, true
 		if !store.IsTxn(mutation) {
-			r.Err = WithoutStep(r.Err)
+			o.Err = WithoutStep(o.Err)
 		}
-	case errors.Is(r.Err, store.ErrRepeated): // the store has since forgotten the first outcome
-		r.Rev, r.Err = 0, ErrOutcomeUnknown
-	case errors.Is(r.Err, store.ErrStaleStamp):
-		r.Rev = 0
+	case errors.Is(o.Err, store.ErrRepeated): // the store has since forgotten the first outcome
+		o.Rev, o.Err = 0, ErrOutcomeUnknown
+	case errors.Is(o.Err, store.ErrStaleStamp):
+		o.Rev = 0
 	}
 }

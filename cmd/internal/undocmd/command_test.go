@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/putfiles"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -44,10 +45,8 @@ func newClusterWith(t *testing.T, cfg store.Config) *cluster {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	c := &cluster{t: t}
-	status := func(context.Context) (*proto.Status, error) {
-		return &proto.Status{FirstKept: st.FirstKept(), Time: time.Now().Add(time.Duration(c.ahead.Load()))}, nil
-	}
-	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Status: status})
+	clock := func() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Node: &apitest.Node{Clock: clock}})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 	c.Node = n
@@ -57,8 +56,6 @@ func newClusterWith(t *testing.T, cfg store.Config) *cluster {
 	c.put(undo.Tree{ctl.Format: plain("1")})
 	return c
 }
-
-func emptyStatus(context.Context) (*proto.Status, error) { return new(proto.Status), nil }
 
 // put writes files without counting for the node's faults, and returns the last revision.
 func (c *cluster) put(files undo.Tree) int64 {

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/audit"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -27,18 +28,15 @@ func dialWithRules(t *testing.T, rules string, refusals *atomic.Int32) (*fakenod
 	assert.Equal(t, nil, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
-	users, log := new(rights.Users), &audit.Log{Warn: func(string, ...any) { refusals.Add(1) }}
-	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets, Users: users, Audit: log, Status: emptyStatus})
+	audited := &apitest.Node{AuditLog: &audit.Log{Warn: func(string, ...any) { refusals.Add(1) }}}
+	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets, Node: audited})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 
 	plain := strings.Repeat("x", rights.MinSecret)
 	secret, err := rights.NewSecret("1", plain)
 	assert.Equal(t, nil, err)
-	users.Change([]string{"u"}, func() store.View {
-		n.Do(func() { err = n.Write(rights.FilePath("u"), secret.String()+"\n"+rules) })
-		return st.View()
-	})
+	n.Do(func() { err = n.Write(rights.FilePath("u"), secret.String()+"\n"+rules) })
 	assert.Equal(t, nil, err)
 
 	c, err := client.Config{Secret: "u:" + plain}.Dial(t.Context(), l.Addr().String())

@@ -26,7 +26,7 @@ type rule struct {
 // forTests are the packages that only tests and developers' tools use.
 var forTests = []string{
 	"internal/test/...", "consensus/sim/...", "cmd/doozer/internal/testnode",
-	"internal/past/pasttest", "internal/rights/rightstest", "proto/secure/securetest", "peer/doozertest",
+	"internal/api/apitest", "internal/past/pasttest", "internal/rights/rightstest", "proto/secure/securetest", "peer/doozertest",
 }
 
 // subcommandGroups are the packages with the subcommands of doozer.
@@ -37,10 +37,9 @@ var subcommandGroups = []string{
 
 var rules = []rule{
 	{
-		from:   []string{"web/...", "peer/internal/..."},
-		except: []string{"peer/internal/admission"}, // a node takes the writes of each transport as server.Proposal
-		never:  []string{"server"},
-		why:    "server is only for TCP; what requests have in common belongs in internal/api",
+		from:  []string{"web/...", "peer/internal/..."},
+		never: []string{"server"},
+		why:   "server is only for TCP; what requests have in common belongs in internal/api",
 	},
 	{
 		from:  []string{"internal/api/..."},
@@ -50,7 +49,7 @@ var rules = []rule{
 	{
 		from:  []string{"server/...", "web/..."},
 		never: []string{"peer/...", "consensus/..."},
-		why:   "server and web name what they need of a node in an interface, so they are tested without a cluster",
+		why:   "server and web reach a node only through api.Node, so they are tested without a cluster",
 	},
 	{
 		from:  []string{"proto"},

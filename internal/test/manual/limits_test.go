@@ -10,9 +10,9 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -35,8 +35,8 @@ func TestLimitsAreDocumented(t *testing.T) {
 		"consensus.MaxMembers":     number(consensus.MaxMembers),
 		"consensus.DefaultFill":    fmt.Sprintf("%d ms", consensus.DefaultFill.Milliseconds()),
 		"peer.DefaultTimeout":      fmt.Sprintf("%g minute", peer.DefaultTimeout.Minutes()),
-		"server.DefaultMaxClients": number(server.DefaultMaxClients),
-		"server.DefaultMaxStreams": number(server.DefaultMaxStreams),
+		"api.DefaultMaxClients":    number(api.DefaultMaxClients),
+		"api.DefaultMaxWatches":    number(api.DefaultMaxWatches),
 		"proto.MaxFrame":           size(proto.MaxFrame),
 		"consensus.DefaultTimeout": fmt.Sprintf("%g s", consensus.DefaultTimeout.Seconds()),
 	}

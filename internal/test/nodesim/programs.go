@@ -7,10 +7,12 @@ import (
 	"io"
 	"net"
 
+	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/peer"
+	"github.com/ha/doozer/proto"
 )
 
 // nodeConfig returns the present settings of the node on a host.
@@ -31,7 +33,7 @@ func (h *host) runNode(p *process) error {
 // runNodeWith is runNode of cmd/doozerd, without the page, DNS and the service manager.
 func (h *host) runNodeWith(p *process, cfg peer.Config) error {
 	cfg.Log = p.log
-	cfg.Waiting = func(whom string) { h.noteWait(p, whom) }
+	cfg.Waiting = func(why proto.Wait) { h.noteWait(p, why.For) }
 	cfg.Ready = func(s peer.Started) {
 		h.setProblem(p, "")
 		h.tree.Store(s.Store)
@@ -57,7 +59,7 @@ func (h *host) runNodeWith(p *process, cfg peer.Config) error {
 		Dir:     cfg.Recover,
 		Log:     p.log,
 		Monitor: monitor,
-		Waits:   cfg.Waiting,
+		Waits:   func(whom string) { cfg.Waiting(health.ForOthers(whom)) },
 	})
 	defer supervisor.Stop()
 	cfg.Private = supervisor.Listener()

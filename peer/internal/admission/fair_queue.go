@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"container/list"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -72,7 +72,7 @@ type share struct {
 // concurrent renewals of that session go into a second flow of their connection, so they still overtake
 // the connection's other writes.
 type flowKey struct {
-	to      server.Completer
+	to      api.Completer
 	renews  bool
 	session string
 }
@@ -92,12 +92,12 @@ type flow struct {
 
 // waiting is a write in the queue.
 type waiting struct {
-	p     server.Proposal
+	p     api.Proposal
 	since int64 // when the node's loop received the write
 }
 
 // push adds p, unless too many writes wait.
-func (q *fairQueue) push(now int64, p server.Proposal) bool {
+func (q *fairQueue) push(now int64, p api.Proposal) bool {
 	l := q.flowOf(&p)
 	if !q.hasRoom(l, isLarge(p.Mutation)) {
 		q.forgetIdle(l)
@@ -124,7 +124,7 @@ func RenewedSession(mutation []byte) (file string) {
 }
 
 // flowOf returns the flow for a write. It makes one if there is none.
-func (q *fairQueue) flowOf(p *server.Proposal) *flow {
+func (q *fairQueue) flowOf(p *api.Proposal) *flow {
 	key := flowKey{to: p.To, renews: p.Renews}
 	if l := q.flows[key]; l != nil {
 		return l
@@ -308,7 +308,7 @@ func (q *fairQueue) forgetIdle(l *flow) {
 }
 
 // dropOld ends the writes that are older than a time, and calls refuse with each.
-func (q *fairQueue) dropOld(before int64, refuse func(server.Proposal)) {
+func (q *fairQueue) dropOld(before int64, refuse func(api.Proposal)) {
 	for _, l := range q.flows {
 		for l.queued() > 0 && l.items[l.head].since < before {
 			refuse(q.takeFirst(l).p)

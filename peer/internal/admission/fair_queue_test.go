@@ -7,9 +7,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
-	"github.com/ha/doozer/server"
 )
 
 // someone is a Completer that only has to differ from others.
@@ -22,7 +22,7 @@ func (*someone) Flush()                        {}
 func pushAll(t *testing.T, q *fairQueue, to *someone, first uint64, n int) {
 	t.Helper()
 	for i := range uint64(n) {
-		assert.T(t, q.push(0, server.Proposal{To: to, Tag: first + i, Mutation: []byte("x")}))
+		assert.T(t, q.push(0, api.Proposal{To: to, Tag: first + i, Mutation: []byte("x")}))
 	}
 }
 
@@ -100,12 +100,12 @@ func TestFairQueueBounds(t *testing.T) {
 	to := &someone{0}
 	big := make([]byte, 1<<20)
 	n := 0
-	for q.push(0, server.Proposal{To: to, Mutation: big}) {
+	for q.push(0, api.Proposal{To: to, Mutation: big}) {
 		n++
 	}
 	assert.Equal(t, (MaxWaitingBytes-MaxWaitingBytes/interactiveShare)>>20+1, n)
 	q = fairQueue{}
-	for n = 0; q.push(0, server.Proposal{To: to}); n++ {
+	for n = 0; q.push(0, api.Proposal{To: to}); n++ {
 	}
 	assert.Equal(t, MaxWaiting-MaxWaiting/interactiveShare, n)
 }
@@ -126,10 +126,10 @@ func TestFairQueueModel(t *testing.T) {
 			switch rnd.IntN(8) {
 			case 0, 1, 2, 3:
 				who := rnd.IntN(1 + rnd.IntN(len(people))) // the first ones have more
-				q.push(int64(i), server.Proposal{To: people[who], Tag: i})
+				q.push(int64(i), api.Proposal{To: people[who], Tag: i})
 				twin[who] = append(twin[who], i)
 			case 4:
-				q.dropOld(int64(i)-1000, func(p server.Proposal) {
+				q.dropOld(int64(i)-1000, func(p api.Proposal) {
 					assert.T(t, p.Tag < i-1000)
 					twin[p.To.(*someone).name] = twin[p.To.(*someone).name][1:]
 				})
@@ -181,9 +181,9 @@ func TestFairQueueDoesNotGrow(t *testing.T) {
 	testenv.SkipIfRace(t)
 	var q fairQueue
 	to := &someone{0}
-	q.push(0, server.Proposal{To: to})
+	q.push(0, api.Proposal{To: to})
 	for range 1 << 16 {
-		q.push(0, server.Proposal{To: to})
+		q.push(0, api.Proposal{To: to})
 		q.pop(true)
 	}
 	assert.T(t, cap(q.flows[flowKey{to: to}].items) < 1000, cap(q.flows[flowKey{to: to}].items))
@@ -196,12 +196,12 @@ func TestFairQueueRoomForInteractive(t *testing.T) {
 	for _, size := range []int{1, 1 << 20} {
 		var q fairQueue
 		heavy, mutation := &someone{0}, make([]byte, size)
-		for q.push(0, server.Proposal{To: heavy, Mutation: mutation}) {
+		for q.push(0, api.Proposal{To: heavy, Mutation: mutation}) {
 		}
 		light := &someone{1}
 		pushAll(t, &q, light, 0, maxInteractive)
-		assert.T(t, !q.push(0, server.Proposal{To: light, Mutation: []byte("x")}))
-		assert.T(t, !q.push(0, server.Proposal{To: heavy, Mutation: []byte("x")}))
+		assert.T(t, !q.push(0, api.Proposal{To: light, Mutation: []byte("x")}))
+		assert.T(t, !q.push(0, api.Proposal{To: heavy, Mutation: []byte("x")}))
 	}
 }
 
@@ -211,10 +211,10 @@ func TestFairQueueUsersFirst(t *testing.T) {
 		var q fairQueue
 		single, value := &someone{}, make([]byte, size)
 		for i := range 500 {
-			q.push(0, server.Proposal{To: &someone{i}, Author: fmt.Sprint("batch@10.0.0.", i%2), Mutation: value})
+			q.push(0, api.Proposal{To: &someone{i}, Author: fmt.Sprint("batch@10.0.0.", i%2), Mutation: value})
 		}
 		for range 500 {
-			q.push(0, server.Proposal{To: single, Author: "app@10.0.0.1", Mutation: value})
+			q.push(0, api.Proposal{To: single, Author: "app@10.0.0.1", Mutation: value})
 		}
 		popAll(&q, 8*flowTurn)
 		want := map[string]int64{"app@10.0.0.1": 372, "batch@10.0.0.0": 186, "batch@10.0.0.1": 186}
@@ -225,11 +225,11 @@ func TestFairQueueUsersFirst(t *testing.T) {
 // One renewal of each session passes the user's other writes, but not the turn of another user.
 func TestFairQueueRenewalsFirst(t *testing.T) {
 	var q fairQueue
-	q.push(0, server.Proposal{To: &someone{}, Author: "other", Tag: 1})
-	q.push(0, server.Proposal{To: &someone{}, Tag: 2})
+	q.push(0, api.Proposal{To: &someone{}, Author: "other", Tag: 1})
+	q.push(0, api.Proposal{To: &someone{}, Tag: 2})
 	for i, name := range []string{"a", "a", "b"} {
 		renewal := mustSet(t, ctl.Sessions+"/"+name, "")
-		q.push(0, server.Proposal{To: &someone{}, Tag: uint64(10 + i), Mutation: renewal, Renews: true})
+		q.push(0, api.Proposal{To: &someone{}, Tag: uint64(10 + i), Mutation: renewal, Renews: true})
 	}
 	assert.Equal(t, []uint64{1, 10, 12, 2, 11}, popAll(&q, 10))
 }
@@ -238,10 +238,10 @@ func TestFairQueueRenewalsFirst(t *testing.T) {
 func TestFairQueueRoomForOtherUsers(t *testing.T) {
 	for _, size := range []int{largeWrite - 1, largeWrite} {
 		q, value, to := fairQueue{maxBytes: 1 << 20}, make([]byte, size), &someone{}
-		for q.push(0, server.Proposal{To: &someone{}, Author: "10.0.0.1", Mutation: value}) {
+		for q.push(0, api.Proposal{To: &someone{}, Author: "10.0.0.1", Mutation: value}) {
 		}
 		for range 4 * maxInteractive {
-			assert.T(t, q.push(0, server.Proposal{To: to, Author: "10.0.0.2", Mutation: value}))
+			assert.T(t, q.push(0, api.Proposal{To: to, Author: "10.0.0.2", Mutation: value}))
 		}
 	}
 }
@@ -251,10 +251,10 @@ func TestFairQueueServesBacklog(t *testing.T) {
 	var q fairQueue
 	many, value := &someone{}, make([]byte, 100_000)
 	for range 100 {
-		q.push(0, server.Proposal{To: many, Author: "many", Mutation: value})
+		q.push(0, api.Proposal{To: many, Author: "many", Mutation: value})
 	}
 	for _, user := range []string{"a", "b", "c"} {
-		q.push(0, server.Proposal{To: &someone{}, Author: user, Mutation: value})
+		q.push(0, api.Proposal{To: &someone{}, Author: user, Mutation: value})
 	}
 	for range 100 {
 		w, from, _ := q.pop(true)

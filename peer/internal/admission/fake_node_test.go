@@ -9,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -40,11 +40,11 @@ type answer struct {
 	err error
 }
 
-func (c *fakeClients) Complete(_ server.Completer, tag uint64, rev int64, err error, _ time.Duration) {
+func (c *fakeClients) Complete(_ api.Completer, tag uint64, rev int64, err error, _ time.Duration) {
 	*c = append(*c, answer{tag, rev, err})
 }
 
-func (c *fakeClients) Fail(_ server.Completer, tag uint64, err error) {
+func (c *fakeClients) Fail(_ api.Completer, tag uint64, err error) {
 	*c = append(*c, answer{tag, 0, err})
 }
 
@@ -89,9 +89,9 @@ func (n *fakeNode) finishAll(now int64, status consensus.Status) {
 }
 
 // newWrites returns writes of a new connection, with values of a size, and tags from 0 on.
-func newWrites(t *testing.T, count, size int) []server.Proposal {
+func newWrites(t *testing.T, count, size int) []api.Proposal {
 	t.Helper()
-	ps := slices.Repeat([]server.Proposal{{Mutation: mustSet(t, "/a", strings.Repeat("x", size)), To: new(someone)}}, count)
+	ps := slices.Repeat([]api.Proposal{{Mutation: mustSet(t, "/a", strings.Repeat("x", size)), To: new(someone)}}, count)
 	for i := range ps {
 		ps[i].Tag = uint64(i)
 	}

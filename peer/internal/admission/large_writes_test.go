@@ -5,10 +5,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/peer/internal/window"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -17,8 +17,8 @@ func TestLargeWritesTakeTurnsByBytes(t *testing.T) {
 	var q fairQueue
 	a, b := &someone{0}, &someone{1}
 	for i := range uint64(4) {
-		q.push(0, server.Proposal{To: a, Tag: i, Mutation: make([]byte, largeTurn)})
-		q.push(0, server.Proposal{To: b, Tag: 10 + i, Mutation: make([]byte, largeTurn/2)})
+		q.push(0, api.Proposal{To: a, Tag: i, Mutation: make([]byte, largeTurn)})
+		q.push(0, api.Proposal{To: b, Tag: 10 + i, Mutation: make([]byte, largeTurn/2)})
 	}
 	pushAll(t, &q, a, 4, 1)
 	assert.T(t, !q.canPop(false))
@@ -65,9 +65,9 @@ func TestLargeWritesWaitForDisks(t *testing.T) {
 func TestHeldLargeWrites(t *testing.T) {
 	var q fairQueue
 	a := &someone{0}
-	q.push(0, server.Proposal{To: a, Tag: 0, Mutation: make([]byte, largeWrite)})
-	q.push(0, server.Proposal{To: a, Tag: 1})
-	q.push(0, server.Proposal{To: a, Tag: 2, Renews: true})
+	q.push(0, api.Proposal{To: a, Tag: 0, Mutation: make([]byte, largeWrite)})
+	q.push(0, api.Proposal{To: a, Tag: 1})
+	q.push(0, api.Proposal{To: a, Tag: 2, Renews: true})
 	w, _, _ := q.pop(false)
 	assert.Equal(t, uint64(2), w.p.Tag)
 	assert.T(t, !q.canPop(false))
@@ -80,10 +80,10 @@ func TestFullQueueTakesPoliteWrites(t *testing.T) {
 	q := fairQueue{maxBytes: 64 * largeWrite}
 	careless, value := &someone{0}, make([]byte, largeWrite)
 	for range 100 {
-		q.push(0, server.Proposal{To: careless, Mutation: value})
+		q.push(0, api.Proposal{To: careless, Mutation: value})
 	}
 	for i := range 100 {
-		assert.Equal(t, i < 4, q.push(0, server.Proposal{To: &someone{1}, Mutation: value}), i)
+		assert.Equal(t, i < 4, q.push(0, api.Proposal{To: &someone{1}, Mutation: value}), i)
 	}
-	assert.T(t, q.push(0, server.Proposal{To: careless, Renews: true}))
+	assert.T(t, q.push(0, api.Proposal{To: careless, Renews: true}))
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -29,7 +29,7 @@ const maxOpenWeight = maxOpenBytes + 2*store.MaxValue + maxOpen*store.MaxStepsOf
 // admitWrite reserves room for a mutation, or returns an error that wraps store.ErrQuota. The caller must
 // later pass the claims to release. The node's own writes pass even if a client has crowded their
 // directory in /ctl.
-func (a *quotaGuard) admitWrite(p *server.Proposal) ([]store.Claim, error) {
+func (a *quotaGuard) admitWrite(p *api.Proposal) ([]store.Claim, error) {
 	if !a.st.Bounded(2 * maxOpenWeight) {
 		return nil, nil
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/server"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/store"
 )
 
@@ -20,15 +20,15 @@ func TestAdmission(t *testing.T) {
 	assert.Equal(t, nil, err)
 	var open [][]store.Claim
 	for range 3 {
-		charges, err := a.admitWrite(&server.Proposal{Mutation: m})
+		charges, err := a.admitWrite(&api.Proposal{Mutation: m})
 		assert.Equal(t, nil, err)
 		open = append(open, charges)
 	}
 
-	_, err = a.admitWrite(&server.Proposal{Mutation: m})
+	_, err = a.admitWrite(&api.Proposal{Mutation: m})
 	assert.T(t, errors.Is(err, store.ErrQuota), err)
 	a.release(open[0])
-	charges, err := a.admitWrite(&server.Proposal{Mutation: m})
+	charges, err := a.admitWrite(&api.Proposal{Mutation: m})
 	assert.Equal(t, nil, err)
 	for _, charges := range append(open[1:], charges) {
 		a.release(charges)

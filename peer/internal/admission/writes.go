@@ -9,7 +9,6 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/handles"
 	"github.com/ha/doozer/peer/internal/window"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,9 +46,9 @@ type Log interface {
 // Clients receives one call for each write.
 type Clients interface {
 	// Complete ends a write that consensus has finished. took includes its time in the queue.
-	Complete(to server.Completer, tag uint64, rev int64, err error, took time.Duration)
+	Complete(to api.Completer, tag uint64, rev int64, err error, took time.Duration)
 	// Fail ends a write that consensus has not finished: it was refused, or the node is stopping.
-	Fail(to server.Completer, tag uint64, err error)
+	Fail(to api.Completer, tag uint64, err error)
 }
 
 // Config has the parts of a node that Writes uses.
@@ -101,7 +100,7 @@ func New(cfg Config) *Writes {
 
 // openProposal is a proposed write that has not finished, from a client or from the node itself.
 type openProposal struct {
-	to     server.Completer
+	to     api.Completer
 	tag    uint64
 	size   int
 	large  *window.Ticket // nil: the window does not count the write
@@ -136,7 +135,7 @@ func (w *Writes) CanPropose() bool { return w.queue.canPop(w.large.admits()) && 
 
 // Propose passes new writes, and those that wait, to consensus within the limits. It reports whether
 // one of them costs more than MaxQuickCost.
-func (w *Writes) Propose(now int64, ps []server.Proposal) (isExpensive bool) {
+func (w *Writes) Propose(now int64, ps []api.Proposal) (isExpensive bool) {
 	w.expensive = false
 	w.large.dropSaved(now)
 	for i := range ps {
@@ -161,7 +160,7 @@ func (w *Writes) Propose(now int64, ps []server.Proposal) (isExpensive bool) {
 }
 
 // proposeNow passes a write to consensus, unless it is refused. since is when the write arrived.
-func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
+func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
 	adds, err := w.admitWrite(p, now > since)
 	if err != nil {
 		if from != nil {
@@ -208,7 +207,7 @@ func (w *Writes) proposeNow(now, since int64, p *server.Proposal, from *flow) {
 // admitWrite checks the quotas. For a large write that has waited, it first checks the write's id: the
 // client's retry at another node may have been applied meanwhile, and then the value need not cross the
 // links again.
-func (w *Writes) admitWrite(p *server.Proposal, hasWaited bool) ([]store.Claim, error) {
+func (w *Writes) admitWrite(p *api.Proposal, hasWaited bool) ([]store.Claim, error) {
 	if hasWaited && isLarge(p.Mutation) && !p.ID.IsZero() {
 		if err := w.st.CheckID(&p.ID); err != nil {
 			return nil, err
@@ -224,7 +223,7 @@ func (w *Writes) Expire(now int64) {
 		before = now - int64(maxWait)
 	}
 	if w.queue.n > 0 {
-		w.queue.dropOld(before, func(p server.Proposal) { w.clients.Fail(p.To, p.Tag, api.ErrReadonly) })
+		w.queue.dropOld(before, func(p api.Proposal) { w.clients.Fail(p.To, p.Tag, api.ErrReadonly) })
 	}
 }
 
@@ -273,7 +272,7 @@ func (w *Writes) decideAgain(now int64, p *openProposal, result error) error {
 		return p.guarded.Result(result)
 	}
 
-	again := server.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded, ID: p.id.clientID()}
+	again := api.Proposal{Mutation: mutation, Tag: p.tag, To: p.to, Guarded: p.guarded, ID: p.id.clientID()}
 	again.Author, again.ID.FirstStep = p.author, p.guarded.Checks()
 	if !w.queue.push(now, again) {
 		return api.ErrReadonly
@@ -292,7 +291,7 @@ func errorOfDone(d *consensus.Done) error {
 }
 
 // End fails all writes because the node is stopping. rest are the writes not yet passed to Propose.
-func (w *Writes) End(rest []server.Proposal) {
+func (w *Writes) End(rest []api.Proposal) {
 	for _, p := range rest {
 		w.clients.Fail(p.To, p.Tag, api.ErrReadonly)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
 
@@ -184,7 +183,7 @@ func TestRandomWritesLeaveNothingBehind(t *testing.T) {
 		n.queue.maxBytes = 20 * fillsWindow
 		now, sent := int64(time.Hour), 0
 		for turn := 0; turn < 50 || n.Waiting()+n.Proposed() > 0; turn++ {
-			var ps []server.Proposal
+			var ps []api.Proposal
 			if turn < 50 {
 				ps = newWrites(t, r.IntN(30), 2*fillsWindow>>r.IntN(14))
 			}

@@ -148,9 +148,9 @@ func (k *Keeper) keepGroups(ctx context.Context, old consensus.ID) (again time.D
 			return groupsRetry, nil // poll quickly: clients are waiting, or the wait should be short
 		}
 		return groupsRecall, nil
-	case old != "" && registry.HasSlot(c.View, old): // no CatchUp: it may need this node's vote
+	case old != "" && registry.HasSlot(c.View, old): // no Sync: it may need this node's vote
 	case !registry.HasSlot(c.View, k.Me.ID): // catch up before taking or requesting a slot
-		if err := k.Node.CatchUp(ctx); err != nil {
+		if err := k.Node.Sync(ctx); err != nil {
 			return 0, err
 		}
 		if next, c, err = k.nextStep(ctx, old); err != nil ||

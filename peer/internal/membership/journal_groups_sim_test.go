@@ -283,7 +283,7 @@ func (n *keeperNode) IsSaved(int64) bool {
 	return recovery.Durable(n.st.View()) >= last
 }
 
-func (n *keeperNode) CatchUp(context.Context) error {
+func (n *keeperNode) Sync(context.Context) error {
 	n.awaitResume()
 	defer n.mu.Unlock()
 	n.applyLog()

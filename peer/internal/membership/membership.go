@@ -55,8 +55,8 @@ type Node interface {
 	// checks that protect the membership from clients' writes.
 	WriteChecked(ctx context.Context, mutation []byte) (rev int64, err error)
 
-	// CatchUp waits until the store shows all changes that any node has acknowledged.
-	CatchUp(ctx context.Context) error
+	// Sync waits until the store shows all changes that any node has acknowledged.
+	Sync(ctx context.Context) error
 
 	// Cluster returns the state of the cluster. It is not ok if ctx or the node has ended.
 	Cluster(ctx context.Context) (c Cluster, ok bool)
@@ -236,7 +236,7 @@ func (k *Keeper) takeSlot(ctx context.Context) error {
 		if _, ok := k.findFreeSlot(k.Store.View()); !ok {
 			return nil
 		}
-		if err := k.Node.CatchUp(ctx); err != nil {
+		if err := k.Node.Sync(ctx); err != nil {
 			return err
 		}
 

@@ -16,6 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -30,7 +31,7 @@ type refusingNode struct {
 	why      error
 }
 
-func (n *refusingNode) Read(r nodeserver.Reader) {
+func (n *refusingNode) Read(r api.Reader) {
 	if n.refusals.Add(-1) < 0 {
 		n.Node.Read(r)
 		return
@@ -76,7 +77,7 @@ func fileAt(rev int64, path, value string) store.File {
 // The keys prove that the watch has missed nothing, but for a moment they cannot be read.
 func TestWatchOutlastsMomentWithoutMajority(t *testing.T) {
 	t.Parallel()
-	for _, why := range []error{nodeserver.ErrNoQuorum, nodeserver.ErrReadonly} {
+	for _, why := range []error{api.ErrNoQuorum, api.ErrReadonly} {
 		for _, from := range []int64{2001, 3000} {
 			t.Run(why.Error(), func(t *testing.T) {
 				t.Parallel()
@@ -153,7 +154,7 @@ func TestEndOfStreamCancelsNoWatch(t *testing.T) {
 	w.stream, w.feed = sent, newFeed(w.Store, NewFeedMemory(MaxFeedBytes))
 	w.next, w.feed.floor, w.feed.began = 2000, 3000, 9000
 	w.ctx, w.cancel = context.WithCancel(w.ctx)
-	node.why = nodeserver.ErrNoQuorum
+	node.why = api.ErrNoQuorum
 	node.refusals.Store(math.MaxInt64)
 
 	w.running.Go(w.readOlder)

@@ -31,14 +31,13 @@ const (
 type proxy struct {
 	t     *testing.T
 	node  *fakenode.Node
-	users *rights.Users
 	login rights.Secret
 	user  *client.Client
 	files *Files
 }
 
 func newProxy(t *testing.T, glob, rules string) *proxy {
-	p := &proxy{t: t, users: new(rights.Users), files: FilesMatching(glob)}
+	p := &proxy{t: t, files: FilesMatching(glob)}
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	st, err := store.New(store.Config{})
@@ -46,7 +45,7 @@ func newProxy(t *testing.T, glob, rules string) *proxy {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	var end func()
-	p.node, end, err = fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets, Users: p.users})
+	p.node, end, err = fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
 
@@ -70,11 +69,8 @@ func (p *proxy) write(path, value string) {
 }
 
 func (p *proxy) setRules(rules string) {
-	invalid := p.users.Change([]string{"proxy"}, func() store.View {
-		p.write(rights.FilePath("proxy"), p.login.String()+"\n"+rules)
-		return p.node.Store.View()
-	})
-	assert.Equal(p.t, 0, len(invalid), invalid)
+	p.write(rights.FilePath("proxy"), p.login.String()+"\n"+rules)
+	assert.Equal(p.t, 0, len(p.node.Users().Change(nil, p.node.Store.View)), "the rules are invalid")
 }
 
 // render returns the results of CheckAccess, and the number of its requests.

@@ -14,6 +14,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
@@ -32,6 +34,7 @@ func Write(t *testing.T, addr, path string) {
 
 // Node is a single-node cluster that applies writes without consensus.
 type Node struct {
+	*apitest.Node
 	Ahead atomic.Int64 // the offset of the clock in the node's status, in nanoseconds
 	Store *store.Store
 	work  chan func()
@@ -41,30 +44,35 @@ type Node struct {
 	Stall atomic.Bool  // reads fail with "no quorum", as they can while the journals stall
 }
 
-// ID implements server.Node.
+// ID implements api.Node.
 func (n *Node) ID() string { return "5e5f0ac1bd7a7ea4" }
 
-// Propose implements server.Node.
-func (n *Node) Propose(ps []server.Proposal) {
-	ps = append([]server.Proposal(nil), ps...)
+// Status implements api.Node.
+func (n *Node) Status(ctx context.Context) (*proto.Status, error) {
+	st, err := n.Node.Status(ctx)
+	st.ID, st.Time = n.ID(), time.Now().Add(time.Duration(n.Ahead.Load()))
+	return st, err
+}
+
+// Propose implements api.Node.
+func (n *Node) Propose(ps []api.Proposal) {
+	ps = append([]api.Proposal(nil), ps...)
 	n.work <- func() {
 		for _, p := range ps {
 			if n.Takes.Add(-1) == 0 {
 				n.Alone.Store(true)
 			}
 			if n.Alone.Load() {
-				p.To.Complete(p.Tag, 0, server.ErrOutcomeUnknown)
+				p.To.Complete(p.Tag, 0, api.ErrOutcomeUnknown)
 				p.To.Flush()
 				continue
 			}
-			seqn := n.Store.View().Applied() + 1
 			if n.Rival.Load() {
 				m, _ := store.EncodeSet("/rival", []byte("theirs"), store.Clobber)
-				n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
-				seqn++
+				n.Append(m)
 			}
-			errs := n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
-			p.To.Complete(p.Tag, seqn, errs[0])
+			rev, err := n.Commit(&p)
+			p.To.Complete(p.Tag, rev, err)
 			p.To.Flush()
 			n.clearSessions()
 		}
@@ -92,19 +100,15 @@ func (n *Node) clearSessions() {
 
 	for _, path := range append(paths, notes...) {
 		m, _ := store.EncodeDel(path, store.Clobber)
-		seqn := n.Store.View().Applied() + 1
-		n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)
+		n.Append(m)
 	}
 }
 
-// Hurry implements server.Node. It does nothing.
-func (n *Node) Hurry() {}
-
-// Read implements server.Node.
-func (n *Node) Read(r server.Reader) {
+// Read implements api.Node.
+func (n *Node) Read(r api.Reader) {
 	n.work <- func() {
 		if n.Alone.Load() || n.Stall.Load() {
-			r.ReadReady(server.ErrNoQuorum)
+			r.ReadReady(api.ErrNoQuorum)
 		} else {
 			r.ReadReady(nil)
 		}
@@ -138,17 +142,14 @@ func ServeOn(l net.Listener, id string) (n *Node, end func(), err error) {
 		st.Apply([]store.Entry{{Seqn: 1, Mutation: m}}, 1, nil)
 	}
 
-	n = &Node{Store: st, work: make(chan func(), 1024)}
+	n = &Node{Node: &apitest.Node{Tree: st}, Store: st, work: make(chan func(), 1024)}
 	go func() {
 		for f := range n.work {
 			f()
 		}
 	}()
 
-	status := func(context.Context) (*proto.Status, error) {
-		return &proto.Status{ID: n.ID(), Time: time.Now().Add(time.Duration(n.Ahead.Load()))}, nil
-	}
-	s, err := server.New(server.Config{Node: n, Store: st, Status: status, Log: slog.New(slog.DiscardHandler)})
+	s, err := server.New(server.Config{Node: n, Store: st, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/web"
@@ -138,6 +140,9 @@ func TestBrowserComesBack(t *testing.T) {
 // serve serves cfg on l until stop is called.
 func serve(t *testing.T, cfg web.Config, l net.Listener) (stop func()) {
 	t.Helper()
+	if cfg.Node == nil {
+		cfg.Node = lone{writerOf(t, cfg.Store)}
+	}
 	server, err := web.New(cfg)
 	assert.Equal(t, nil, err)
 	served := make(chan error, 1)
@@ -155,7 +160,8 @@ func TestBrowserAsksAgainAfterRefusal(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "1")
-	url := start(t, web.Config{Store: w.Store, MaxStreams: 1})
+	w.Most = apitest.FewStreams(1)
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	release := takeStream(t, url)
 	b := browse(t, url)
 	b.until(state, "reconnecting")
@@ -170,7 +176,8 @@ func TestBrowserPausesWhileHidden(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "1")
-	url := start(t, web.Config{Store: w.Store, Node: &fakeNode{status: proto.Status{ID: "A"}}, MaxStreams: 1})
+	w.Most = apitest.FewStreams(1)
+	url := start(t, web.Config{Store: w.Store, Node: &fakeNode{Node: lone{w}, status: proto.Status{ID: "A"}}})
 	b := browse(t, url)
 	b.untilShown("/a", "[1] 1")
 	b.eval(`{

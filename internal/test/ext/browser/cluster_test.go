@@ -58,6 +58,7 @@ func startClusterPage(t *testing.T) *clusterPage {
 		p.set(fmt.Sprint("/ctl/cal/", i), id)
 	}
 
+	p.node.Node = lone{p.writer}
 	s, err := web.New(web.Config{Store: p.Store, Node: p.node, Name: "local", ID: "A"})
 	assert.Equal(t, nil, err)
 	mux := http.NewServeMux()

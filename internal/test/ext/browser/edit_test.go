@@ -12,9 +12,11 @@ import (
 	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/web"
 )
 
@@ -173,17 +175,17 @@ func TestBrowserKeepsEdits(t *testing.T) {
 // fickle is a node whose writes end as the test chooses.
 type fickle struct {
 	lone
-	commit func(ctx context.Context, mutation []byte) (int64, error)
+	commit func(*api.Proposal) (int64, error)
 }
 
-func (f *fickle) Commit(ctx context.Context, m []byte) (int64, error) { return f.commit(ctx, m) }
+func (f *fickle) Propose(ps []api.Proposal) { apitest.Answer(ps, f.commit) }
 
 func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
 	w.set("/a", "one")
 	node := &fickle{lone: lone{w}}
-	node.commit = func(context.Context, []byte) (int64, error) { return 0, server.ErrReadonly }
+	node.commit = func(*api.Proposal) (int64, error) { return 0, api.ErrReadonly }
 	url := start(t, web.Config{Store: w.Store, Node: node})
 	b := browse(t, url+"/#/a")
 	b.press("Edit")
@@ -192,13 +194,13 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	b.until(text("#file .message"),
 		"This node cannot write now; another one may. Nothing was written; your text is still here.")
 
-	node.commit = func(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
+	node.commit = func(*api.Proposal) (int64, error) { return 0, api.ErrOutcomeUnknown }
 	b.press("Save")
 	b.until(text("#file .message")+`.split(";")[0]`, "It is not known whether this will be written")
 	b.until(fieldText, "mine")
 
 	// The connection ends without an answer.
-	node.commit = func(context.Context, []byte) (int64, error) { panic(http.ErrAbortHandler) }
+	node.commit = func(*api.Proposal) (int64, error) { panic(http.ErrAbortHandler) }
 	b.press("Save")
 	b.until(text("#file .message")+` === "Saving…"`, false)
 	b.until(fieldText, "mine")
@@ -208,9 +210,9 @@ func TestBrowserKeepsTextOfFailedWrites(t *testing.T) {
 	b.until(text("#file .body .text"), "mine")
 
 	// The text was written, but the node did not confirm it.
-	node.commit = func(ctx context.Context, m []byte) (int64, error) {
-		_, err := node.lone.Commit(ctx, m)
-		return 0, errors.Join(err, server.ErrOutcomeUnknown)
+	node.commit = func(p *api.Proposal) (int64, error) {
+		_, err := node.lone.Commit(p)
+		return 0, errors.Join(err, api.ErrOutcomeUnknown)
 	}
 	b.press("Edit")
 	b.typed(field, "again")
@@ -226,8 +228,8 @@ func TestBrowserClosesEditorAfterLateAnswer(t *testing.T) {
 	w.set("/a", "one")
 	held, answer := context.WithCancel(t.Context())
 	defer answer()
-	node := &fickle{lone{w}, func(ctx context.Context, m []byte) (int64, error) {
-		rev, err := lone{w}.Commit(ctx, m)
+	node := &fickle{lone{w}, func(p *api.Proposal) (int64, error) {
+		rev, err := lone{w}.Commit(p)
 		<-held.Done()
 		return rev, err
 	}}

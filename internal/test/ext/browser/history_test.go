@@ -85,10 +85,10 @@ func TestBrowserReadsTheJournal(t *testing.T) {
 	n.Lacks = n.Set(friday, "/app/limit", "lost")
 	n.Set(friday, "/app/limit", "10")
 	n.Set(friday, "/app/limit", "99")
-	w := &writer{t: t, Store: n.Store}
+	w := writerOf(t, n.Store)
 	for range 5 {
 		n.Set(friday, "/ctl/node/A/addr", "127.0.0.1:8046")
-		w.seqn = n.Set(friday, "/ctl/node/B/addr", "127.0.0.2:8046")
+		n.Set(friday, "/ctl/node/B/addr", "127.0.0.2:8046")
 	}
 	node := &fakeNode{Node: lone{w}, status: proto.Status{ID: "A", HTTPPort: 8080}}
 	url := start(t, web.Config{Store: n.Store, Node: node, Past: past.New(n.Store, n)})

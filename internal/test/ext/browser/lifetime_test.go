@@ -17,7 +17,8 @@ func TestBrowserShowsTimeLeft(t *testing.T) {
 	w := newWriter(t)
 	w.set(ctl.Format, "1")
 	now := func() time.Time { return time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC) }
-	url := start(t, web.Config{Store: w.Store, Node: lone{w}, Now: now})
+	w.Clock = now
+	url := start(t, web.Config{Store: w.Store, Node: lone{w}})
 	put, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url+"/v1/files/a?ttl=3d", nil)
 	assert.Equal(t, nil, err)
 	answer, err := http.DefaultClient.Do(put)

@@ -2,7 +2,6 @@ package browser
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,8 +14,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -28,17 +28,17 @@ const patience = 2 * time.Minute
 type writer struct {
 	t *testing.T
 	*store.Store
-
-	mu   sync.Mutex
-	seqn int64
+	*apitest.Node
 }
 
 func newWriter(t *testing.T) *writer {
 	t.Helper()
 	s, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
-	return &writer{t: t, Store: s}
+	return writerOf(t, s)
 }
+
+func writerOf(t *testing.T, s *store.Store) *writer { return &writer{t, s, &apitest.Node{Tree: s}} }
 
 func (w *writer) set(path, value string) {
 	w.t.Helper()
@@ -53,7 +53,7 @@ func (w *writer) del(path string) {
 func (w *writer) apply(mutation []byte, err error) {
 	w.t.Helper()
 	if err == nil {
-		_, err = lone{w}.Commit(w.t.Context(), mutation)
+		_, err = w.Commit(&api.Proposal{Mutation: mutation})
 	}
 	if err != nil {
 		w.t.Error(err) // not Fatal: any goroutine may write
@@ -69,15 +69,6 @@ func (w *writer) value(path string) string {
 // lone is a node that is a whole cluster: it applies each write at once.
 type lone struct{ *writer }
 
-func (n lone) Commit(_ context.Context, mutation []byte) (int64, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.seqn++
-	return n.seqn, errors.Join(n.Apply([]store.Entry{{Seqn: n.seqn, Mutation: mutation}}, n.seqn, nil)...)
-}
-
-func (n lone) Sync(context.Context) error { return nil }
-
 func (n lone) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{ID: "lone", Applied: n.View().Applied()}, nil
 }
@@ -85,8 +76,8 @@ func (n lone) Status(context.Context) (*proto.Status, error) {
 // cutOff is a node that hears no majority.
 type cutOff struct{ lone }
 
-func (cutOff) Sync(context.Context) error                    { return server.ErrNoQuorum }
-func (cutOff) Commit(context.Context, []byte) (int64, error) { return 0, server.ErrOutcomeUnknown }
+func (cutOff) Sync(context.Context) error { return api.ErrNoQuorum }
+func (cutOff) Propose(ps []api.Proposal)  { apitest.Fail(ps, api.ErrOutcomeUnknown) }
 func (cutOff) Status(context.Context) (*proto.Status, error) {
 	return &proto.Status{
 		Quorum:  2,
@@ -96,7 +87,7 @@ func (cutOff) Status(context.Context) (*proto.Status, error) {
 
 // fakeNode is a node whose status the test sets.
 type fakeNode struct {
-	web.Node
+	api.Node
 	mu     sync.Mutex
 	status proto.Status
 }

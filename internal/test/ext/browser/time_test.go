@@ -111,7 +111,7 @@ func TestBrowserGoesToTime(t *testing.T) {
 	for i := range 6 {
 		n.Set(begun.Add(time.Duration(60+i)*time.Minute), "/a", fmt.Sprint(i))
 	}
-	url := start(t, web.Config{Store: n.Store, Node: lone{&writer{t: t, Store: n.Store}}, Past: past.New(n.Store, n)})
+	url := start(t, web.Config{Store: n.Store, Node: lone{writerOf(t, n.Store)}, Past: past.New(n.Store, n)})
 	b := browse(t, url)
 	b.until(moment, "")
 	b.typed("#time .moment", begun.Add(63*time.Minute+time.Second).Format(time.DateTime)+"\r")

@@ -239,7 +239,7 @@ func TestBrowserUndoesEarlierDeletion(t *testing.T) {
 		for range 10 {
 			rev = n.Set(now, "/other", "")
 		}
-		w := &writer{t: t, Store: n.Store, seqn: rev}
+		w := writerOf(t, n.Store)
 		b := browse(t, start(t, web.Config{Store: n.Store, Node: lone{w}, Past: past.New(n.Store, n)})+"/#/d")
 		b.untilSays("#file .origin", "deleted")
 		b.press("Undo the last change")

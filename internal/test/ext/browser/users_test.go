@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"context"
 	"strings"
 	"testing"
 
@@ -10,34 +9,15 @@ import (
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
 
-// withUsers is a lone node whose tree can have users.
-type withUsers struct {
-	lone
-	users *rights.Users
-}
-
-func (n withUsers) Users() *rights.Users { return n.users }
-
-func (n withUsers) CommitAs(ctx context.Context, who *rights.Login, mutation []byte) (int64, error) {
-	if err := rights.NewGuardedWrite(who).Decide(n.View(), mutation); err != nil {
-		return 0, err
-	}
-	return n.Commit(ctx, mutation)
-}
-
 // browseAsUser opens the page of a lone node as a user with rules.
 func browseAsUser(t *testing.T, w *writer, rules, hash string) *tab {
-	n, password := withUsers{lone{w}, new(rights.Users)}, strings.Repeat("x", rights.MinSecret)
+	n, password := lone{w}, strings.Repeat("x", rights.MinSecret)
 	secret, err := rights.NewSecret("1", password)
 	assert.Equal(t, nil, err)
-	n.users.Change(nil, func() store.View {
-		w.set(rights.FilePath("deploy"), secret.String()+"\n"+rules)
-		return w.View()
-	})
+	w.set(rights.FilePath("deploy"), secret.String()+"\n"+rules)
 	secrets, err := access.New("rw", "ro")
 	assert.Equal(t, nil, err)
 	url := start(t, web.Config{Store: w.Store, Node: n, Secrets: secrets, ID: "NODE"})

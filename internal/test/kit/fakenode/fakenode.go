@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -14,6 +16,7 @@ import (
 // Node is a cluster of one, which applies each write at once and can misbehave. Set Faults and Rush
 // only through Do.
 type Node struct {
+	*apitest.Node
 	Store  *store.Store
 	work   chan func()
 	writes int // so far
@@ -32,22 +35,13 @@ type Faults struct {
 
 func every(n, count int) bool { return n > 0 && count%n == 0 }
 
-// ID implements server.Node.
-func (n *Node) ID() string { return "5e5f0ac1bd7a7ea4" }
-
-// Propose implements server.Node.
-func (n *Node) Propose(ps []server.Proposal) {
-	ps = append([]server.Proposal(nil), ps...)
-	n.work <- func() {
-		for _, p := range ps {
-			rev, err := n.propose(p)
-			p.To.Complete(p.Tag, rev, err)
-			p.To.Flush()
-		}
-	}
+// Propose implements api.Node.
+func (n *Node) Propose(ps []api.Proposal) {
+	ps = append([]api.Proposal(nil), ps...)
+	n.work <- func() { apitest.Answer(ps, n.propose) }
 }
 
-func (n *Node) propose(p server.Proposal) (int64, error) {
+func (n *Node) propose(p *api.Proposal) (int64, error) {
 	n.writes++
 	if n.writes == n.Faults.Cancel {
 		n.Faults.Stop()
@@ -55,28 +49,20 @@ func (n *Node) propose(p server.Proposal) (int64, error) {
 
 	switch {
 	case every(n.Faults.Forget, n.writes):
-		return 0, server.ErrOutcomeUnknown
+		return 0, api.ErrOutcomeUnknown
 	case every(n.Faults.Refuse, n.writes):
-		return 0, server.ErrReadonly
+		return 0, api.ErrReadonly
 	}
-	if err := p.Guarded.Decide(n.Store.View(), p.Mutation); err != nil {
-		return 0, err
-	}
-
-	seqn := n.Store.View().Applied() + 1
-	errs := n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: p.Mutation}}, seqn, nil)
+	rev, err := n.Commit(p)
 	if every(n.Faults.Hide, n.writes) {
-		return 0, server.ErrOutcomeUnknown
+		return 0, api.ErrOutcomeUnknown
 	}
-	return seqn, errs[0]
+	return rev, err
 }
-
-// Hurry has nothing to do.
-func (n *Node) Hurry() {}
 
 // Read waits until the answer is flushed. Otherwise the connection could send the answer before the
 // writes that have to follow.
-func (n *Node) Read(r server.Reader) {
+func (n *Node) Read(r api.Reader) {
 	n.Do(func() {
 		r.ReadReady(nil)
 		for range n.Rush {
@@ -92,8 +78,8 @@ func (n *Node) Write(path, value string) error {
 	if err != nil {
 		return err
 	}
-	seqn := n.Store.View().Applied() + 1
-	return n.Store.Apply([]store.Entry{{Seqn: seqn, Mutation: m}}, seqn, nil)[0]
+	_, results := n.Append(m)
+	return results[0]
 }
 
 // Serve starts a node with an empty store. It returns the node's address, and a function that ends
@@ -114,9 +100,16 @@ func ServeWith(cfg store.Config) (n *Node, addr string, end func(), err error) {
 	return n, l.Addr().String(), end, err
 }
 
-// ServeAt starts a node with a store at a listener.
+// ServeAt starts a node with a store at a listener. cfg.Node is nil, or an *apitest.Node with further
+// settings, whose Tree ServeAt sets.
 func ServeAt(l net.Listener, cfg server.Config) (n *Node, end func(), err error) {
-	n = &Node{Store: cfg.Store, work: make(chan func(), 1024)}
+	base, ok := cfg.Node.(*apitest.Node)
+	if !ok {
+		base = new(apitest.Node)
+	}
+	base.Tree = cfg.Store
+	base.Append() // reads the users
+	n = &Node{Node: base, Store: cfg.Store, work: make(chan func(), 1024)}
 	go func() {
 		for f := range n.work {
 			f()

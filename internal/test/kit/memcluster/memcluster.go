@@ -17,6 +17,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/memnet"
@@ -95,7 +96,7 @@ func Start(t *testing.T, members int, cfg peer.Config) (nodes []*Node) {
 		if i > 0 {
 			slot, err := store.EncodeSet(ctl.SlotFile(strconv.Itoa(i)), nil, store.Missing)
 			assert.Equal(t, nil, err)
-			_, err = nodes[0].Local.Commit(t.Context(), slot)
+			_, err = apitest.Write(t.Context(), nodes[0].Local, slot)
 			assert.Equal(t, nil, err)
 		}
 		poll.Until(t, "the node is a member", n.Writable)

@@ -1,10 +1,10 @@
-package server
+package api
 
 import "time"
 
 // When a node fails, all its clients connect to the other nodes. If thousands do so at the same moment,
 // their handshakes delay the renewals of all sessions there. A few clients should not wait at all. Only
-// the node knows how many they are, so each response to PROGRESS has the time over which they should
+// the node knows how many they are, so its responses have the time over which they should
 // spread their reconnections. A Go client whose connection has already ended uses a third of that time.
 // A node that stops sends its clients away in turns instead: see hand_over.go.
 const (
@@ -25,6 +25,6 @@ func spreadFor(clients int, hasTLS bool) time.Duration {
 // Spread returns the time over which the present clients spread their moves to other nodes. It is 0
 // for fewer than 100 connections. A stream over HTTP counts twice, since its program also moves the
 // connection for its requests.
-func (s *Server) Spread() time.Duration {
-	return spreadFor(s.limits.Usage().Clients+s.limits.HandOver.Count(), s.cfg.HasTLS)
+func (l *Limits) Spread(hasTLS bool) time.Duration {
+	return spreadFor(l.Usage().Clients+l.HandOver.Count(), hasTLS)
 }

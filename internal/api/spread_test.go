@@ -1,4 +1,4 @@
-package server
+package api
 
 import (
 	"net/netip"
@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/api"
 )
 
 type idleStream int
@@ -14,12 +13,12 @@ type idleStream int
 func (idleStream) SendAway() {}
 
 func TestSpreadAllowsForSecondConnectionOfStreams(t *testing.T) {
-	s := &Server{limits: api.NewLimits(api.LimitsConfig{Clients: 1000, HostClients: 1000})}
+	l := NewLimits(LimitsConfig{Clients: 1000, HostClients: 1000})
 	for i := range 200 {
-		assert.Equal(t, nil, s.limits.AdmitClient(nil, netip.Addr{}, api.Ordinary))
-		s.limits.HandOver.Add(idleStream(i))
+		assert.Equal(t, nil, l.AdmitClient(nil, netip.Addr{}, Ordinary))
+		l.HandOver.Add(idleStream(i))
 	}
-	assert.Equal(t, 4*spreadPerHundred, s.Spread())
+	assert.Equal(t, 4*spreadPerHundred, l.Spread(false))
 }
 
 func TestSpreadGrowsWithClients(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/stats"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/ha/doozer/internal/sys/wait"
@@ -45,6 +48,7 @@ type busyClient struct {
 	ids      map[uint64]bool // the cluster IDs in all answers
 	written  map[int64]bool  // the revisions of the acknowledged writes
 	watched  map[int64]int   // how often the watch has reported each revision
+	isOld    map[string]bool // by address: the gateway is of the latest release, and has yet to be upgraded
 }
 
 // startBusyClient starts the program, which runs until the test ends.
@@ -54,11 +58,13 @@ func startBusyClient(t *testing.T, c *testcluster.Cluster) *busyClient {
 	b := &busyClient{
 		t: t, gateways: c.PortAddrs("-etcd"), web: newWebClient(secured),
 		rounds: make(map[string]int), ids: make(map[uint64]bool), written: make(map[int64]bool), watched: make(map[int64]int),
+		isOld: make(map[string]bool),
 	}
 	name, password, _ := strings.Cut(c.User.Secret, ":")
 	var err error
 	b.etcd, err = clientv3.New(clientv3.Config{
 		Endpoints: b.gateways, TLS: secured, Username: name, Password: password, DialTimeout: patience, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithStatsHandler(attemptTracer{b})},
 	})
 	assert.Equal(t, nil, err)
 	var running sync.WaitGroup
@@ -107,7 +113,11 @@ func newWebClient(secured *tls.Config) *http.Client {
 // repeat runs the rounds of a worker until ctx ends.
 func (b *busyClient) repeat(ctx context.Context, worker string, round func(context.Context) error) {
 	for wait.Sleep(ctx, busyPause) {
-		err := round(ctx)
+		var oldFailed atomic.Bool
+		err := round(context.WithValue(ctx, oldFailedKey{}, &oldFailed))
+		if err != nil && oldFailed.Load() {
+			err = fmt.Errorf("%w: %w", errAtOldGateway, err)
+		}
 		b.mu.Lock()
 		if err == nil {
 			b.rounds[worker]++
@@ -117,6 +127,60 @@ func (b *busyClient) repeat(ctx context.Context, worker string, round func(conte
 		b.mu.Unlock()
 	}
 }
+
+// errAtOldGateway marks the failure of a round in which an old gateway has failed a call. The last error of
+// the round can come from any gateway: a repeated revoke, for example, finds no lease.
+var errAtOldGateway = errors.New("an old gateway has failed a call")
+
+// The keys of values in a context.
+type (
+	oldFailedKey struct{} // an *atomic.Bool for each round: an old gateway has failed a call
+	sentToOldKey struct{} // an *atomic.Bool for each attempt of a gRPC call: it went to an old gateway
+)
+
+// setOld records whether a gateway is of the latest release.
+func (b *busyClient) setOld(gateway int, isOld bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isOld[b.gateways[gateway]] = isOld
+}
+
+func (b *busyClient) isOldAt(addr string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.isOld[addr]
+}
+
+// noteOldFailure records that an old gateway has failed a call in the round of ctx.
+func noteOldFailure(ctx context.Context) {
+	if failed, ok := ctx.Value(oldFailedKey{}).(*atomic.Bool); ok {
+		failed.Store(true)
+	}
+}
+
+// attemptTracer is a stats.Handler that finds the attempts of gRPC calls that fail at an old gateway.
+type attemptTracer struct{ *busyClient }
+
+func (attemptTracer) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
+	return context.WithValue(ctx, sentToOldKey{}, new(atomic.Bool))
+}
+
+func (a attemptTracer) HandleRPC(ctx context.Context, event stats.RPCStats) {
+	sentToOld := ctx.Value(sentToOldKey{}).(*atomic.Bool)
+	switch event := event.(type) {
+	case *stats.OutHeader:
+		sentToOld.Store(a.isOldAt(event.RemoteAddr.String()))
+	case *stats.End:
+		// The client itself cancels the stream of a successful renewal.
+		if event.Error != nil && ctx.Err() == nil && sentToOld.Load() {
+			noteOldFailure(ctx)
+		}
+	}
+}
+
+func (attemptTracer) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+
+func (attemptTracer) HandleConn(context.Context, stats.ConnStats) {}
 
 // note records the header of an answer.
 func (b *busyClient) note(h *pb.ResponseHeader, isWrite bool) {
@@ -222,8 +286,12 @@ func (b *busyClient) logInByJSON(ctx context.Context, name, password string) str
 }
 
 func (b *busyClient) putByJSON(ctx context.Context, addr, token string) error {
+	isOld := b.isOldAt(addr)
 	text, err := b.callJSON(ctx, addr, token, "kv/put", encodeKeys(`{"key":"</app/json>"}`))
 	if err != nil {
+		if isOld {
+			noteOldFailure(ctx)
+		}
 		return err
 	}
 	a := new(pb.PutResponse)

@@ -49,6 +49,20 @@ func (s *shipped) roll() {
 	}
 }
 
+// upgrade replaces one node after the other by this version, and tells b which gateways are still old.
+func (s *shipped) upgrade(b *busyClient) {
+	for i := range s.Machines {
+		b.setOld(i, true)
+	}
+	s.doozerd = "doozerd"
+	for i := range s.Machines {
+		assert.Equal(s.t, nil, s.Stop(patientContext(s.t), i))
+		b.setOld(i, false)
+		assert.Equal(s.t, nil, s.Start(i))
+		s.awaitGateways()
+	}
+}
+
 // crash kills some nodes, or all, and starts them again.
 func (s *shipped) crash(machines ...int) {
 	s.Kill(machines...)
@@ -81,8 +95,8 @@ func buildLatestRelease(t *testing.T) string {
 	return filepath.Join(dir, "doozerd")
 }
 
-// The cluster was recovered before the upgrade, so its ID is no longer that of its first ancestor. No call
-// may fail during the upgrade.
+// The cluster was recovered before the upgrade, so its ID is no longer that of its first ancestor. The stop
+// of a cluster's only node fails the calls at its old gateway. No other call may fail.
 func TestBusyClientThroughUpgrade(t *testing.T) {
 	testenv.SkipIfShort(t)
 	testenv.SkipIfRace(t)
@@ -93,9 +107,10 @@ func TestBusyClientThroughUpgrade(t *testing.T) {
 			s := startShipped(t, members, old)
 			s.crash()
 			b := startBusyClient(t, s.Cluster)
-			s.doozerd = "doozerd"
-			s.roll()
-			assert.Equal(t, nil, errors.Join(b.checkAfter("the upgrade")...))
+			s.upgrade(b)
+			for _, err := range b.checkAfter("the upgrade") {
+				assert.T(t, members == 1 && errors.Is(err, errAtOldGateway), err)
+			}
 			if members > 1 {
 				s.roll()
 				assert.Equal(t, nil, errors.Join(b.checkAfter("a rolling restart after the upgrade")...))

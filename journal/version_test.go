@@ -9,7 +9,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A segment or snapshot has the lowest version with which programs of earlier releases read the
+// A segment or snapshot has the lowest version with which a program can read the
 // right tree from it.
 func TestVersionOfNewNames(t *testing.T) {
 	dir := t.TempDir()

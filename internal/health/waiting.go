@@ -2,7 +2,6 @@ package health
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/ha/doozer/proto"
 )
@@ -73,15 +72,4 @@ func waiting(nodes []Wait) Finding {
 		cure = "Look again in a few seconds, and restart no node that runs"
 	}
 	return Finding{Down, causeWaits, "no clients are served yet: " + list(clauses, "; "), cure}
-}
-
-// WaitInWords derives a proto.Wait from the text that says what a node waits for.
-func WaitInWords(whom string) proto.Wait {
-	switch {
-	case strings.HasPrefix(whom, ForMoment):
-		return proto.Wait{Cause: proto.ReasonStarting, For: whom}
-	case strings.HasPrefix(whom, ForDecision):
-		return proto.Wait{Cause: proto.ReasonNeedsDecision, For: whom}
-	}
-	return ForOthers(whom)
 }

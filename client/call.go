@@ -94,9 +94,6 @@ func (c *Client) do(ctx context.Context, cl *call) (reply, error) {
 		}
 	}
 
-	if r.err == nil && cl.msg.Durable != nil && !r.has(proto.Response_DURABLE) {
-		r.err = errOldNode
-	}
 	if r.err != nil {
 		if r.sent && !isAnswer(r.err) && !cl.repeatable() {
 			r.err = unknownOutcome(r.err)
@@ -159,14 +156,6 @@ func (c *Client) askNodes(ctx context.Context, cl *call) reply {
 			return r
 		}
 	}
-}
-
-// errOldNode is the result of a durable write at a node of an old release, which ignores the durable
-// flag.
-var errOldNode = &Error{
-	Code:   ErrNotDurable.Code,
-	Reason: ErrNotDurable.Reason,
-	Detail: ErrNotDurable.Detail + ": the write was applied, but the node runs an older release without durable writes",
 }
 
 // findOtherNode is moveForCall, limited to Config.GiveUp since the call began. After that it

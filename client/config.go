@@ -111,8 +111,7 @@ type Config struct {
 	SessionLabel string
 
 	// SessionLease is how long a session of this client lives after its last renewal, from 1 s to a
-	// day. Default: the lease of the cluster. Nodes of releases without leases for single sessions
-	// refuse to create such a session.
+	// day. Default: the lease of the cluster.
 	SessionLease time.Duration
 
 	// NoReplace keeps a new [Registration] from taking over an id that another program has registered,

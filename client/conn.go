@@ -94,7 +94,7 @@ type conn struct {
 	lastTag       int32                 // the most recently assigned tag
 	flushing      bool                  // a goroutine is about to flush the queued output
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
-	progressAsked bool                  // a PROGRESS request is open, or the node does not support it
+	progressAsked bool                  // a PROGRESS request is open, or the node has refused one
 	err           error                 // why the connection ended; nil while it lives
 	calls         lateCalls
 	stamper       stamper

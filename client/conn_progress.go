@@ -61,7 +61,7 @@ func (c *conn) newProgressQuery() *progressQuery {
 	return p
 }
 
-// takeReply implements sink. If the node does not support the request, it is not asked again.
+// takeReply implements sink. If the node refuses the request, it is not asked again.
 func (p *progressQuery) takeReply(r reply) {
 	c := p.conn
 	c.mu.Lock()

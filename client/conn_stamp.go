@@ -61,7 +61,7 @@ func (c *conn) stampWrite(q *request) error {
 		q.msg.Id, q.msg.Stamp = q.write.id[:], q.write.stamp
 	default:
 		// Send the write without an id, but ask for a stamp, the node's token that later ids need. The
-		// cluster may have been upgraded to a format that supports ids.
+		// cluster may have raised its format to one that supports ids.
 		q.msg.Id, q.msg.Stamp = nil, []byte{}
 	}
 	return nil
@@ -73,7 +73,7 @@ func (c *conn) noteStamp(a *proto.Answer) {
 	if len(a.Stamp) > 0 || string(a.Reason) == string(proto.ReasonStaleStamp) {
 		c.stamper.stamp = append(c.stamper.stamp[:0], a.Stamp...)
 	}
-	// A cluster of an older format issues no stamps for write ids, but can still send SpreadMs.
+	// A cluster below format 4 issues no stamps for write ids, but can still send SpreadMs.
 	if len(a.Stamp) > 0 || a.SpreadMs > 0 {
 		c.noteHint(a.SpreadMs)
 	}

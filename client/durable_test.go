@@ -26,22 +26,13 @@ func TestDurableClient(t *testing.T) {
 		{proto.Request_ESET, func(c *Client) error { _, err := c.SetEphemeral(ctx, "/a", 0, nil, "s"); return err }},
 		{proto.Request_NOP, func(c *Client) error { return c.Nop(ctx) }},
 	} {
-		for _, confirms := range []bool{true, false} {
-			answered := make(chan error, 1)
-			go func() { answered <- write.call(d) }()
-			q := node.expect(write.verb)
-			assert.T(t, q.GetDurable(), write.verb)
-			if confirms {
-				node.send(answerTo(q, 3|int32(proto.Response_DURABLE)))
-				assert.Equal(t, nil, <-answered, write.verb)
-				continue
-			}
-			node.send(answerTo(q, 3)) // a node that does not know durable writes
-			err := <-answered
-			assert.T(t, errors.Is(err, ErrNotDurable) && errors.Is(err, ErrOutcomeUnknown), err)
-		}
-
 		answered := make(chan error, 1)
+		go func() { answered <- write.call(d) }()
+		durable := node.expect(write.verb)
+		assert.T(t, durable.GetDurable(), write.verb)
+		node.send(answerTo(durable, 3|int32(proto.Response_DURABLE)))
+		assert.Equal(t, nil, <-answered, write.verb)
+
 		go func() { answered <- write.call(c) }()
 		q := node.expect(write.verb)
 		assert.T(t, q.Durable == nil, write.verb)
@@ -132,21 +123,14 @@ func TestSettleDurableWithRefusedWait(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrOutcomeUnknown) && errors.Is(err, ErrNoJournals), err)
 }
 
-// A lock waits until its state is on disk, but not for nodes that have no journals, or are of a
-// release without them.
+// A lock waits until its state is on disk, but not for nodes that have no journals.
 func TestAwaitSaved(t *testing.T) {
 	c, node := pipeClient(t)
 	saved := make(chan error, 1)
-	for _, answer := range []func(q *proto.Request) *proto.Response{
-		func(q *proto.Request) *proto.Response { return answerTo(q, 3) },
-		func(q *proto.Request) *proto.Response {
-			return refusalOf(q, proto.Response_OTHER, "recovery is off: no write can be durable")
-		},
-	} {
-		go func() { saved <- c.awaitSaved(shortContext(t)) }()
-		node.send(answer(node.expect(proto.Request_NOP)))
-		assert.Equal(t, nil, <-saved)
-	}
+	go func() { saved <- c.awaitSaved(shortContext(t)) }()
+	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER,
+		"recovery is off: no write can be durable"))
+	assert.Equal(t, nil, <-saved)
 
 	go func() { saved <- c.awaitSaved(shortContext(t)) }()
 	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER,
@@ -156,7 +140,7 @@ func TestAwaitSaved(t *testing.T) {
 }
 
 // The next holder of a lock writes nothing if the node says that the queue is on disk. Otherwise it
-// waits for a durable NOP, as with nodes of older releases.
+// waits for a durable NOP.
 func TestNextHolderNeedsTheQueueOnDisk(t *testing.T) {
 	c, node := pipeClient(t)
 	p := &queueEntry{session: &Session{client: c}, dir: "/l", file: File{Path: "/l/a", Rev: 5}}
@@ -201,9 +185,5 @@ func TestRepeatedDeletionIsSaved(t *testing.T) {
 	q = node.expect(proto.Request_DEL)
 	assert.T(t, !q.GetDurable() && len(deleted) == 0)
 	node.send(answerTo(q, 3))
-	assert.Equal(t, nil, <-deleted)
-
-	go delete()
-	node.send(answerTo(node.expect(proto.Request_DEL), 3)) // a node of a release without journals
 	assert.Equal(t, nil, <-deleted)
 }

@@ -127,9 +127,8 @@ func (e *Election) readFirstFile(ctx context.Context, again func(error) bool) (h
 			return c.readHead(ctx, e.path, again)
 		case err != nil:
 			return Leader{}, callError(cur.verb, cur.path, err)
-		case head.Path == "" || r.rev < head.Token: // nodes of older releases send the whole queue
-			head = Leader{Value: r.value, Token: r.rev, Path: r.path}
 		}
+		head = Leader{Value: r.value, Token: r.rev, Path: r.path}
 	}
 	return head, nil
 }

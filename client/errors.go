@@ -54,7 +54,7 @@ var (
 	ErrMissingArg    = &Error{Code: proto.Response_MISSING_ARG}
 	ErrRange         = &Error{Code: proto.Response_RANGE}        // a number is out of range
 	ErrTagInUse      = &Error{Code: proto.Response_TAG_IN_USE}   // two open requests of a connection have the same tag
-	ErrUnknownVerb   = &Error{Code: proto.Response_UNKNOWN_VERB} // the node is of an older release
+	ErrUnknownVerb   = &Error{Code: proto.Response_UNKNOWN_VERB} // the node does not know the request
 
 	ErrOther = &Error{Code: proto.Response_OTHER} // matches all errors that have no code of their own: see their text
 )
@@ -146,13 +146,13 @@ func (e *Error) standsForReason() bool {
 }
 
 // FirstKept returns the lowest revision that the node could have read, or that a watch could have
-// begun with, if err is [ErrTooLate]. ok is false for other errors, and for nodes of older
-// releases, which do not tell it.
+// begun with, if err is [ErrTooLate]. ok is false for other errors, and if the refusal names no
+// revision.
 func FirstKept(err error) (rev int64, ok bool) { return revisionOf(err, true) }
 
 // FailedAt returns the revision of the tree whose state caused a write to be refused, for example with
-// [ErrRevMismatch]. A program can then read that same state. ok is false for other errors, and for nodes
-// of older releases, which do not tell it.
+// [ErrRevMismatch]. A program can then read that same state. ok is false for other errors, and if the
+// refusal names no revision.
 func FailedAt(err error) (rev int64, ok bool) { return revisionOf(err, false) }
 
 // revisionOf returns the revision that came with a refusal. If tooLate is set, it accepts only

@@ -150,7 +150,7 @@ func (p *queueEntry) checkToken(ctx context.Context) error {
 	if err == nil {
 		above, _, err = c.Get(ctx, ctl.Above)
 	}
-	if err != nil && !errors.Is(err, ErrPermission) { // older releases hide these files from users
+	if err != nil {
 		return err
 	}
 	if p.file.Rev <= ctl.TokenFloor(first, line, above) {

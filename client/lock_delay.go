@@ -9,8 +9,9 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 )
 
-// ErrNoLockDelay is returned by a cluster that is still compatible with the first release, which
-// has no leases for single sessions.
+// ErrNoLockDelay is never returned: a cluster raises its format by itself when a lock-delay needs that.
+//
+// Deprecated: [Session.DelayExpiry] works in every cluster.
 var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
 
 // lockDelay is how much longer than its lease the cluster keeps a session that is not renewed: see
@@ -40,7 +41,7 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
 	again := func(err error) bool { return isUnknown(err) || isTransient(err) }
-	err := retry(ctx, again, func() error { return s.setDelay(ctx, delay) })
+	err := s.noteDelay(delay)
 	if err == nil {
 		err = retry(ctx, again, func() error { return s.renew(ctx, s.client.askNodes) })
 	}
@@ -50,18 +51,10 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	return nil
 }
 
-// setDelay notes the delay, which the next renewal stores.
-func (s *Session) setDelay(ctx context.Context, delay time.Duration) error {
+// noteDelay records the delay, which the next renewal stores in the cluster.
+func (s *Session) noteDelay(delay time.Duration) error {
 	if delay <= 0 {
 		return fmt.Errorf("invalid delay %v: it must be positive", delay)
-	}
-	text, _, err := s.client.Get(ctx, ctl.Format)
-	if err != nil {
-		return err
-	}
-	format, _ := ctl.FormatNumbers(string(text))
-	if format == 0 { // a per-session lease would be ignored, or would prevent a downgrade
-		return ErrNoLockDelay
 	}
 
 	s.mu.Lock()

@@ -73,9 +73,8 @@ func (p *queueEntry) awaitTurn(ctx context.Context) error {
 }
 
 // awaitMove waits until the entry may have got the lock, in such a way that each unlock wakes only one
-// client. If one earlier entry blocks it, it watches that file, which works at nodes of any version. If
-// several do, it asks the node to answer when the entry is no longer blocked. A node without support for
-// semaphores answers at the next change of the queue instead.
+// client. If one earlier entry blocks it, it watches that file. If several do, it asks the node to answer
+// when the entry is no longer blocked.
 func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 	c := p.session.client
 	if len(at.blockers) == 1 {
@@ -100,12 +99,8 @@ func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, e
 	c := p.session.client
 	v, err := c.readFilesAt(ctx, c.conns.currentCluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
 	if err == nil {
-		at, err = c.completePosition(ctx, p.dir, p.place(), v)
-	}
-	if err != nil {
-		at, err = p.readSavedPosition(ctx) // the node may no longer have that revision
-	}
-	if err != nil {
+		at = positionIn(v, p.place())
+	} else if at, err = p.readSavedPosition(ctx); err != nil { // the node may no longer have that revision
 		return at, err
 	}
 	return at, p.checkLimit(ctx, at)
@@ -116,7 +111,7 @@ func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, e
 func (c *Client) awaitSaved(ctx context.Context) error {
 	return retry(ctx, func(err error) bool { return isUnknown(err) || isTransient(err) }, func() error {
 		err := c.Durable().Nop(ctx)
-		if isAny(err, ErrNoJournals, errOldNode) { // releases without durable writes have no journals either
+		if errors.Is(err, ErrNoJournals) {
 			return nil
 		}
 		return err
@@ -136,10 +131,9 @@ func (c *Client) awaitSaved(ctx context.Context) error {
 // ended the wait proves nothing: in the fast mode it comes before the disks have it.
 //
 // In the durable mode the read has waited for the disks, so the node says so. In the fast mode it may
-// not know yet, and a node of an older release never says it. Then the client makes a durable write,
-// with awaitSaved. That write proves the earlier changes durable, but only in the cluster that showed
-// them. An outage can drop them, and the write then succeeds in the recovered cluster. So the queue is
-// read again there.
+// not know yet. Then the client makes a durable write, with awaitSaved. That write proves the earlier
+// changes durable, but only in the cluster that showed them. An outage can drop them, and the write then
+// succeeds in the recovered cluster. So the queue is read again there.
 func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, error) {
 	c := p.session.client
 	for {
@@ -169,36 +163,17 @@ func (c *Client) readPosition(
 ) (queuePosition, error) {
 	queue := placeIn(dir, p.Token)
 	queue.onDisk = true
-	for round := 0; ; round++ {
-		v, err := c.readAll(ctx, queue, round, again)
-		if err != nil {
-			return queuePosition{}, err
-		}
-		if at, err := c.completePosition(ctx, dir, p, v); !again(err) {
-			return at, err
-		}
+	v, err := c.readAll(ctx, queue, 0, again)
+	if err != nil {
+		return queuePosition{}, err
 	}
+	return positionIn(v, p), nil
 }
 
-// completePosition returns the position of the queue entry p at the revision of v. v holds the part of
-// the queue that a node returned for placeIn. A node without support for semaphores returns too few
-// earlier entries. So completePosition reads further back until it finds entries that block p, or none
-// is left.
-func (c *Client) completePosition(ctx context.Context, dir string, p ctl.Place, v *View) (queuePosition, error) {
-	var ahead []ctl.Place
-	for more := placesBefore(v, p.Token); len(more) > 0; {
-		ahead = append(ahead, more...)
-		if p.Blockers(ahead) != nil {
-			break
-		}
-		oldest := ahead[len(ahead)-1].Token
-		earlier, err := c.readFilesAt(ctx, v.cluster, placeIn(dir, oldest-1), v.rev)
-		if err != nil {
-			return queuePosition{}, err
-		}
-		more = placesBefore(earlier, oldest)
-	}
-	return queuePosition{v, p.Blockers(ahead)}, nil
+// positionIn returns the position of the queue entry p at the revision of v. v holds the part of the
+// queue that a node returned for placeIn, which includes all entries that can block p.
+func positionIn(v *View, p ctl.Place) queuePosition {
+	return queuePosition{v, p.Blockers(placesBefore(v, p.Token))}
 }
 
 // placesBefore returns the entries of the lock queue in v whose revision is below token, highest

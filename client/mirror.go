@@ -394,7 +394,7 @@ type selection struct {
 
 	// place, if not nil, selects only part of a lock's queue: the file with this revision and the file
 	// before it, or only the first file if it is 0. For a semaphore, it selects as many earlier files as
-	// there may be holders. Nodes of older releases return all files, or only one earlier file.
+	// there may be holders.
 	place *int64
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk

@@ -9,13 +9,12 @@ import (
 )
 
 // Past is [At], also for a revision that only the journal of a node still has. A journal can take
-// seconds to answer, and usually goes back a week. Nodes of older releases have only their history.
+// seconds to answer, and usually goes back a week.
 func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: true} }
 
 // RevAt returns the revision that the tree had at a moment of the cluster's time. Read the
 // files with [Past]. If neither the history nor the journal of the node goes back so far, the
-// client asks other nodes, and then returns [ErrTooLate], whose text says how far they go. A node
-// of an older release causes [ErrUnknownVerb].
+// client asks other nodes, and then returns [ErrTooLate], whose text says how far they go.
 func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_REV)
 	cl.setRead(opts)
@@ -39,9 +38,6 @@ func (cl *call) asksPastRev() bool {
 
 func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error) {
 	r, err := c.do(ctx, cl)
-	if err == nil && r.at == 0 {
-		err = callError(proto.Request_REV, "", errOldSearch)
-	}
 	if err != nil {
 		return 0, err
 	}
@@ -50,8 +46,7 @@ func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error
 
 // Log returns the newest changes that pass a filter, of the files that match a glob, or lie at or
 // below a path. It searches the history and then the journal of one node, which can take long. The
-// next page has the filter [proto.LogFilter.After]. A node of a release up to 1.1.0 causes
-// [ErrUnknownVerb].
+// next page has the filter [proto.LogFilter.After].
 func (c *Client) Log(ctx context.Context, path string, f proto.LogFilter, opts ...ReadOption) (*proto.LogPage, error) {
 	filter, err := json.Marshal(f)
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 )
 
@@ -55,13 +54,4 @@ func TestPast(t *testing.T) {
 	}
 	_, err = c.RevAt(t.Context(), begun.Add(-time.Second))
 	assert.T(t, errors.Is(err, ErrTooLate), err)
-}
-
-// A node that does not know times answers with its latest revision, which is not the one of that
-// time.
-func TestRevAtOfOldNode(t *testing.T) {
-	c, n := pipeClient(t)
-	go func() { n.send(answerTo(n.expect(proto.Request_REV), 3)) }()
-	_, err := c.RevAt(shortContext(t), time.Now())
-	assert.T(t, errors.Is(err, ErrUnknownVerb), err)
 }

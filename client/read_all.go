@@ -8,7 +8,7 @@ import (
 // Read is one read of [Client.ReadAll]: of a file if Path is set, and otherwise a search.
 type Read struct {
 	Path    string // the file, as for [Client.GetFile]
-	NoValue bool   // the caller needs no value of that file; nodes of releases up to 1.9.0 still send it
+	NoValue bool   // the caller needs no value of that file
 	Search  Search
 	At      int64 // if not 0, the revision of this read, as for [At]
 }

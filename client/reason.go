@@ -28,9 +28,8 @@ func WithReason(ctx context.Context, text string) context.Context {
 }
 
 // ReasonDropped reports whether a write with a context from [WithReason] has succeeded without its
-// reason. That happens at a node of an older release, while /ctl/format is 0, and if long notes
-// leave no room for it. It is also possible if a transaction only deletes files, and another client
-// deletes one of them at the same moment.
+// reason. That happens while /ctl/format is 0, and if long notes leave no room for it. It is also
+// possible if a transaction only deletes files, and another client deletes one of them at the same moment.
 func ReasonDropped(ctx context.Context) bool {
 	why, _ := ctx.Value(reasonKey{}).(*reason)
 	return why != nil && why.isDropped.Load()

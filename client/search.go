@@ -30,11 +30,11 @@ type Search struct {
 
 	// A search leaves out the files that the user may not read. With SomeReadable or AllReadable it fails
 	// with [ErrPermission] instead, unless the rules allow some, or all, paths between From and To, or
-	// the path of a glob without wildcards. Nodes of releases up to 1.1.0 ignore both.
+	// the path of a glob without wildcards.
 	SomeReadable, AllReadable bool
 
 	// Owner selects only the files below /ctl/link that name this session. The node then reads no links of
-	// other sessions. Nodes of releases up to 1.9.0 ignore it, so check the values.
+	// other sessions.
 	Owner string
 }
 
@@ -55,8 +55,6 @@ type Page struct {
 // Search returns files of one revision: the one of [At], or the latest. It costs the node as much as the
 // page is long, however many files there are before and after it. The count of all files in a directory, or
 // below it, is quick too, unless many changes are newer than the revision.
-//
-// All nodes need a release that knows pages. Otherwise the error is [ErrUnknownVerb].
 func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Page, error) {
 	p, err := c.finishSearch(ctx, c.beginSearch(ctx, s, opts, nil))
 	if err != nil {
@@ -106,19 +104,10 @@ func (o *openSearch) awaitPage() (Page, error) {
 	}
 	_, err := o.stream.next()
 	o.stream.close() // the cursor no longer changes
-	switch {
-	case err != nil && err != io.EOF:
+	if err != nil && err != io.EOF {
 		return Page{}, err
-	case !o.cursor.begun:
-		return Page{}, errOldSearch
 	}
 	return o.cursor.page, nil
-}
-
-// errOldSearch is the result if a node ignored the fields of a newer release.
-var errOldSearch = &Error{
-	Code:   proto.Response_UNKNOWN_VERB,
-	Detail: "the node runs an older release without this kind of read: upgrade it",
 }
 
 // mostReserved limits the files for which a search makes room because of the node's count.
@@ -181,8 +170,6 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	case !isFile:
 		c.page.More = c.page.More || r.has(proto.Response_MORE)
 		return false
-	case !c.begun:
-		return false // an old node, which answers with all files
 	}
 
 	files := c.page.Files

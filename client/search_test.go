@@ -116,18 +116,3 @@ func servePage(t *testing.T, w *fakeCluster, files []string, cutAfter int) func(
 		return out
 	}
 }
-
-// A node of an older release ignores the page, and answers with all files.
-func TestSearchAtOldNode(t *testing.T) {
-	c, n := pipeClient(t)
-	go func() {
-		q := n.expect(proto.Request_WALK)
-		n.send(eventFor(q, 5, "/k/a", "", 1), answerTo(q, 2))
-		q = n.expect(proto.Request_GET)
-		n.send(answerTo(q, 3))
-	}()
-	_, err := c.Search(shortContext(t), Search{Glob: "/k/*"})
-	assert.T(t, errors.Is(err, ErrUnknownVerb), err)
-	_, _, err = c.GetFile(shortContext(t), "/k/a")
-	assert.T(t, errors.Is(err, ErrUnknownVerb), err)
-}

@@ -3,16 +3,13 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/proto"
 )
 
 // poolWorker is a call of Semaphore for /l with three holders.
@@ -143,24 +140,4 @@ func TestSemaphoreWithLockDelay(t *testing.T) {
 		assert.Equal(t, nil, <-w[3].result)
 		assert.T(t, time.Since(lost) > delay, time.Since(lost))
 	})
-}
-
-// A node that knows no semaphores shows two files at a time. That is no proof of room.
-func TestSemaphoreAtOlderNode(t *testing.T) {
-	c, node := pipeClient(t)
-	blockers := make(chan int)
-	go func() {
-		at, _ := c.readPosition(shortContext(t), "/l", ctl.Place{Token: 9, Limit: 4}, isTooLate)
-		blockers <- len(at.blockers)
-	}()
-	node.send(eventFor(node.expect(proto.Request_REV), 3, "", "", 20))
-	for _, place := range []int64{9, 7, 5} {
-		q := node.expect(proto.Request_WALK)
-		assert.Equal(t, []int64{place, 20}, []int64{q.GetPlace(), q.GetRev()})
-		for _, rev := range []int64{place, place - 1} {
-			node.send(eventFor(q, 5, fmt.Sprint("/l/s-", rev), "s holders=4", rev))
-		}
-		node.send(answerTo(q, 2))
-	}
-	assert.Equal(t, 4, <-blockers)
 }

@@ -9,8 +9,7 @@ import (
 
 // CloseWithNote is [Registration.Close], and leaves a note, as in [Txn.SetWithNote], on the file below
 // /ctl/link that ties the registration to its session. "doozer register" records in this way how its server
-// has ended. The note is dropped if the registration no longer owns its file, or the cluster cannot store
-// notes.
+// has ended. The note is dropped if the registration no longer owns its file.
 func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 	r.stop()
 	<-r.done
@@ -20,7 +19,7 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 
 	ctx, cancel := context.WithTimeout(ctx, r.session.age().lease) // both steps together wait as long as Close
 	defer cancel()
-	note, err := r.usableNote(ctx, note)
+	var err error
 	if note != nil {
 		err = r.endSessionWithNote(ctx, note)
 	}

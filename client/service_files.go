@@ -191,10 +191,6 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 	if err := r.session.Err(); err != nil {
 		return fmt.Errorf("set %s: %w", path, err)
 	}
-	note, err := r.usableNote(ctx, want.note)
-	if err != nil {
-		return err
-	}
 
 	txn := new(Txn).Check(r.session.filePath(), Clobber)
 	if checksMark {
@@ -204,11 +200,11 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 		// The deletion alone would succeed with an outdated view, if the file is already gone.
 		txn.Check(r.paths[other], revs[other])
 	}
-	txn.SetWithNote(path, revs[want.place], want.value, note).Set(ctl.Links+path, Clobber, []byte(r.session.name))
+	txn.SetWithNote(path, revs[want.place], want.value, want.note).Set(ctl.Links+path, Clobber, []byte(r.session.name))
 	if !r.isPlain() || revs[other] == Clobber {
 		txn.Del(r.paths[other], revs[other])
 	}
-	_, err = r.client.Commit(ctx, txn)
+	_, err := r.client.Commit(ctx, txn)
 
 	switch step, isRefused := FailedStep(err); {
 	case !isRefused:
@@ -222,19 +218,4 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 		return cmp.Or(err, errMarkChanged)
 	}
 	return err
-}
-
-// usableNote returns a note, or nil if the cluster would refuse a write with one.
-func (r *Registration) usableNote(ctx context.Context, note []byte) ([]byte, error) {
-	if note == nil {
-		return nil, nil
-	}
-	format, _, err := r.client.Get(ctx, ctl.Format, Local())
-	if err != nil && !errors.Is(err, ErrPermission) {
-		return nil, err
-	}
-	if now, _ := ctl.FormatNumbers(string(format)); now == 0 {
-		return nil, nil
-	}
-	return note, nil
 }

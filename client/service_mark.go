@@ -30,9 +30,9 @@ func (m markState) requiredRev() int64 {
 	return Missing
 }
 
-// hidesMark reports whether an error can mean that the registration cannot access its drain mark. Nodes
-// up to 1.6.0 hide the marks from users with rules, and not every path can have a mark.
-func hidesMark(err error) bool { return isAny(err, ErrPermission, ErrBadPath, ErrIsDir, ErrNotDir) }
+// hidesMark reports whether an error can mean that the registration cannot access its drain mark. Not
+// every path can have a mark.
+func hidesMark(err error) bool { return isAny(err, ErrBadPath, ErrIsDir, ErrNotDir) }
 
 func (r *Registration) markPath() string { return ctl.Drained + r.paths[listed] }
 

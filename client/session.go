@@ -248,15 +248,12 @@ func (s *Session) startBackground(f func()) {
 
 // deleteSurely deletes a file that is not created again. It repeats that until the outcome is
 // known, and on disk if the cluster has journals. So no outage brings the file back, whichever
-// releases the nodes are of, and whichever attempt has deleted it.
+// attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
 	return retry(ctx, isUnknown, func() error {
 		del := c.Durable().callAt(proto.Request_DEL, path, Clobber, nil)
 		del.fallsBack = true
 		_, err := c.do(ctx, del)
-		if errors.Is(err, errOldNode) { // releases without durable writes have no journals either
-			return nil
-		}
 		if errors.Is(err, ErrNoJournals) {
 			return c.Del(ctx, path, Clobber)
 		}

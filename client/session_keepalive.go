@@ -166,9 +166,6 @@ func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Durati
 	}
 
 	planned := ask(ctx, localGet(ctl.Planned))
-	if errors.Is(planned.err, ErrPermission) { // a node of 1.4.0 or older
-		return s.own, r.rev, nil
-	}
 	return ctl.OwnLease(s.own, r.rev, planned.rev), r.rev, planned.err
 }
 

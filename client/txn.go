@@ -13,8 +13,8 @@ import (
 // a single value.
 const MostSteps = proto.MostSteps
 
-// MaxSteps is not the maximum: that is [MostSteps]. It is the number of steps that clusters accept even if
-// some of their nodes are of an older release.
+// MaxSteps is not the maximum: that is [MostSteps]. It is the number of steps that a cluster accepts while
+// its /ctl/format is 0, without raising that format.
 const MaxSteps = proto.MaxSteps
 
 // Txn is a list of checks and changes. [Client.Commit] applies them all at one revision, or none.
@@ -54,7 +54,7 @@ func (t *Txn) SetWithNote(path string, rev int64, value, note []byte) *Txn {
 }
 
 // SetPersistent is Set for a file that may belong to a session, or have a TTL: after this, neither
-// deletes the file. All nodes need a release that knows this step.
+// deletes the file.
 func (t *Txn) SetPersistent(path string, rev int64, value []byte) *Txn {
 	return t.addStep(proto.Step_SET_PERSISTENT, path, rev, value)
 }
@@ -68,7 +68,6 @@ func (t *Txn) Del(path string, rev int64) *Txn {
 }
 
 // DelWithNote is Del with a note, as in [Txn.SetWithNote]. Watches return it with the deletion.
-// Nodes of older releases drop it.
 func (t *Txn) DelWithNote(path string, rev int64, note []byte) *Txn {
 	t.Del(path, rev)
 	t.steps[len(t.steps)-1].Note = note
@@ -77,7 +76,7 @@ func (t *Txn) DelWithNote(path string, rev int64, note []byte) *Txn {
 
 // Tag sets the tag of the transaction: up to 20 bytes that are kept with each of its changes, also
 // with the deletions of a range. "doozer undo" finds the writes of a command by their tag. nil is no
-// tag. Nodes of older releases drop it, and so do all nodes while /ctl/format is 0.
+// tag. Nodes drop it while /ctl/format is 0.
 func (t *Txn) Tag(tag []byte) *Txn {
 	t.tag = tag
 	return t
@@ -112,8 +111,7 @@ func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
 }
 
 // CommitAndCount is Commit, and also returns how many files outside /ctl the transaction has deleted. The
-// number is 0 if the node does not tell: it has a release up to 1.9.0, or the transaction was repeated
-// after its revision had left the history.
+// number is 0 if the transaction was repeated after its revision had left the history.
 func (c *Client) CommitAndCount(ctx context.Context, t *Txn) (rev int64, deleted int, err error) {
 	cl := c.pooledCall(proto.Request_TXN)
 	cl.msg.Full = &isTrue

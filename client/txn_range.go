@@ -3,7 +3,7 @@ package client
 import "github.com/ha/doozer/proto"
 
 // The steps in this file are for programs that change many files together, such as an index and its
-// entries. All nodes need a release that supports these steps.
+// entries.
 
 // Range is the files below a directory, at any depth. With From or To it is only those of the names
 // n in the directory with From <= n < To, and what is below these. An empty To is no limit. The

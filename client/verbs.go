@@ -55,9 +55,6 @@ func (c *Client) fileCall(path string, noValue bool, opts []ReadOption) *call {
 func (c *Client) awaitFile(ctx context.Context, cl *call) (f File, is State, err error) {
 	path := cl.path
 	r, err := c.do(ctx, cl)
-	if err == nil && r.at == 0 {
-		err = callError(proto.Request_GET, path, errOldSearch)
-	}
 	if err != nil {
 		return File{}, State{}, err
 	}
@@ -73,8 +70,7 @@ func (c *Client) Stat(ctx context.Context, path string, opts ...ReadOption) (len
 }
 
 // TimeLeft returns for how long a file stays at least if no client writes it, and its whole TTL: see
-// [Client.SetFor]. Both are 0 if the file is missing or has no TTL, for a read of the past, and from a
-// node of an older release.
+// [Client.SetFor]. Both are 0 if the file is missing or has no TTL, and for a read of the past.
 func (c *Client) TimeLeft(
 	ctx context.Context,
 	path string,

@@ -25,7 +25,6 @@ type View struct {
 	mirror *Mirror // the mirror that has the view, or nil
 
 	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
-	// Nodes of older releases never say that.
 	onDisk bool
 }
 

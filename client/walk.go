@@ -68,9 +68,7 @@ type FileInfo struct {
 func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
 	return func(yield func(FileInfo, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob, noValues: true}, opts) {
-			f := FileInfo{newFile(&r), max(int(r.len), len(r.value))} // an old node sends the value, not its length
-			f.Value = nil
-			if !yield(f, err) {
+			if !yield(FileInfo{newFile(&r), int(r.len)}, err) {
 				return
 			}
 		}
@@ -154,7 +152,7 @@ type listCursor struct {
 	seen   int32 // the number of entries received so far
 
 	// noValues requests the files without their values. Such a request resumes after the path in the
-	// field last. Old nodes ignore that path, and use the field seen as an offset.
+	// field last.
 	noValues bool
 	last     string // the path of the latest entry
 
@@ -165,11 +163,12 @@ type listCursor struct {
 func (l *listCursor) fillRequest(q *request) {
 	q.setVerb(l.verb)
 	q.setPath(l.path)
-	q.setOffset(l.seen)
 	q.setRead(l.opts)
 	q.msg.Place = l.place
 	if l.noValues {
 		q.msg.Page = &proto.Page{After: new(l.last), Parts: new(int32(proto.Page_FILES))}
+	} else {
+		q.setOffset(l.seen)
 	}
 	if l.onDisk {
 		q.msg.Durable = &isTrue
@@ -181,8 +180,8 @@ func (l *listCursor) noteReply(r *reply) bool {
 		return false
 	}
 	l.last = r.path
-	// A read of a lock's queue always restarts at offset 0, because the next node may be of a release
-	// that returns the whole queue.
+	// A read of a lock's queue always restarts at offset 0, because it need not have a revision, and the
+	// next node may then have another queue.
 	if l.place == nil {
 		l.seen++
 	}

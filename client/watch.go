@@ -96,7 +96,7 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 
 // PastChanges returns the changes to the files that match glob, from revision from on, and up to
 // revision to. Its events have Previous. It ends after the first error, which is one of those of
-// [Watch.Next]. Nodes of older releases do not end it before the next change.
+// [Watch.Next].
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		if !hasWildcard(glob) {
@@ -108,7 +108,7 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 				yield(Event{}, callError(proto.Request_WATCH, glob, err))
 				return
 			}
-			if r.rev > to || !yield(newEvent(&r), nil) { // an old node would not end the watch
+			if !yield(newEvent(&r), nil) {
 				return
 			}
 		}
@@ -249,8 +249,7 @@ func (w *watchCursor) fillRequest(q *request) {
 	if w.ofMirror {
 		q.msg.SameRights = &isTrue
 	} else if w.glob == addrGlob {
-		// If the field is absent, a stopping member assumes an older client, and adds a deletion to the
-		// watch.
+		// If the field is absent, a stopping member of the previous release adds a deletion to the watch.
 		q.msg.SameRights = new(false)
 	}
 	w.repeated = nil

@@ -158,14 +158,13 @@ func (rq *request) viewBeforeWrite() (sight.View, error) {
 // stepsOfMark returns the steps that write or delete the mark of an instance, and wake its server. They fail
 // if the instance has changed since r was read.
 func (rq *request) stepsOfMark(r *services.Record, change services.DrainChange) ([]store.Step, error) {
-	hasNotes := rq.cfg.Store.View().Format() > 0
-	mark, err := change.Mark(hasNotes)
+	mark, err := change.Mark()
 	if err != nil {
 		return nil, otherError(http.StatusConflict, r.Path+": "+err.Error())
 	}
 	set := func(file string, value, note []byte) store.Step {
 		step := store.Step{Kind: store.Set, Path: file, Value: value, Rev: store.Clobber}
-		if hasNotes && len(note) > 0 {
+		if len(note) > 0 {
 			step.Fields = origin.AppendNote(nil, note)
 		}
 		return step

@@ -66,7 +66,7 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 		}
 	}
 
-	limits := undo.LimitsOf(now.Format())
+	limits := undo.Limits()
 	parts := undo.Split(t.Mark().Kind, p.Changes, limits)
 	if len(parts) > 1 {
 		verb := "cp"

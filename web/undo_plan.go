@@ -249,7 +249,7 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 		return nil, otherError(http.StatusConflict, "your permissions or the history have changed meanwhile: start the undo again")
 	}
 
-	whole := &wholePlan{query: q, limits: undo.LimitsOf(present.Format()), head: newUndoPlan(g, &p)}
+	whole := &wholePlan{query: q, limits: undo.Limits(), head: newUndoPlan(g, &p)}
 	whole.head.MayHide = (g.Root != q.path || !g.IsFile()) && !rq.who.User().ListsAll(q.path)
 	if len(p.Changes) == 0 {
 		return whole, nil

@@ -18,9 +18,11 @@ import (
 // deleteLargeDirectory writes and deletes /d, whose plan takes two answers, and returns the revision.
 func deleteLargeDirectory(w *writer) int64 {
 	var deletions []store.Step
-	for i := range 3 {
+	w.set("/ctl/format", "1") // for the largest value
+	// Each file takes a transaction of its own, and the second one fills an answer.
+	for i, size := range []int{1, store.MaxValue, 1} {
 		path := fmt.Sprint("/d/", i)
-		rev := w.set(path, strings.Repeat("x", maxAnswer/2+1))
+		rev := w.set(path, strings.Repeat("x", size))
 		deletions = append(deletions, store.Step{Kind: store.Del, Path: path, Rev: rev})
 	}
 	return w.apply(store.EncodeTxn(deletions))

@@ -136,7 +136,7 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 		return cli.Usagef("%v", err)
 	}
 	// If -d looks like a remote address, just warn. CheckNewFolder has refused to create such a
-	// directory, but an earlier release may have created it.
+	// directory, but an existing one may hold a backup.
 	remote := settings.CheckLocal(cfg.dir)
 	if remote != nil && cfg.childLog == "" {
 		e.warn("%v", remote)

@@ -101,8 +101,7 @@ func mayRead(u *rights.User, path string) bool {
 func readRunningCluster(ctx context.Context, c *client.Client) (cluster runningCluster, failure error) {
 	get := func(path string) ([]byte, int64) {
 		value, rev, err := c.Get(ctx, path)
-		// Ignore permission errors: nodes of older releases hide some of these /ctl files from users.
-		if failure == nil && !errors.Is(err, client.ErrPermission) {
+		if failure == nil {
 			failure = err
 		}
 		return value, rev

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"os"
 	"strings"
 	"sync"
@@ -9,10 +8,6 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
-	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/doozer/internal/testnode"
-	"github.com/ha/doozer/internal/ctl"
 )
 
 func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
@@ -22,7 +17,7 @@ func TestDrainsOfHostAndInstanceAreIndependent(t *testing.T) {
 		c.expect(t, 0, "drain -m cache -ttl 1h web/before")
 		c.expect(t, 0, "drain -m kernel -host h1", `\A(\S+ is drained\n){3}`,
 			`before also has the drain by name: cache \(by .* left\)`)
-		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // released programs show the whole value
+		c.expect(t, 0, "get /ctl/drained/services/web/well", "^kernel$") // the value has only the reason
 		c.expect(t, 0, "drain -m disk web/during", "during also has the drain of the host h1: kernel")
 		for range 2 {
 			c.expect(t, 0, "undrain -host H1", `\A/services/web/well is listed\n[^/]`,
@@ -176,24 +171,6 @@ func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
 			"web/hosted stays drained by the drain of the host 10.0.0.9")
 		c.expect(t, 22, "undrain -host "+machine, "leaves out 1 instance without a known address, such as /services/web/hosted")
 	})
-}
-
-// A note would raise the format, and so prevent a downgrade.
-func TestDrainWritesNoNoteAtFormatZero(t *testing.T) {
-	_, addr, end, err := testnode.Serve()
-	assert.Equal(t, nil, err)
-	defer end()
-	c, err := client.Dial(t.Context(), addr)
-	assert.Equal(t, nil, err)
-	defer c.Close()
-	_, err = c.Register(t.Context(), "/services/web", "a", []byte("h1:1"))
-	assert.Equal(t, nil, err)
-
-	for _, line := range []string{"drain -f -host h1", "undrain web/a", "drain -f web/a"} {
-		assert.Equal(t, 0, run(strings.Fields("-a "+addr+" "+line), nil, io.Discard, t.Output()), line)
-	}
-	_, rev, err := c.Get(t.Context(), ctl.Format)
-	assert.Equal(t, []any{int64(client.Missing), nil}, []any{rev, err})
 }
 
 func TestDryRunOfDrains(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
@@ -66,7 +67,7 @@ func serveWithJournal(t *testing.T, addr, id, origin string) (*fakenode.Node, *p
 // A verb with -durable succeeds, unless an outage comes before its files are on disk.
 func TestDurableVerbsNoticeAnOutage(t *testing.T) {
 	var many strings.Builder
-	for i := range 200 {
+	for i := range client.MostSteps + 1 {
 		fmt.Fprintf(&many, `{"path":"/%d","value":"x"}`+"\n", i)
 	}
 	const one = `{"path":"/a","value":"x"}` + "\n"

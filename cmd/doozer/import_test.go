@@ -19,11 +19,12 @@ func TestImportFailsInTheMiddle(t *testing.T) {
 	n, addr, end, err := testnode.Serve()
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
-	const all, taken = 500, 200
+	const all, taken = client.MostSteps + 1, 200
 	var lines strings.Builder
 	for i := range all {
 		fmt.Fprintf(&lines, `{"path":"/%03d","value":"%d"}`+"\n", i, i)
 	}
+	testnode.Write(t, addr, "/up") // revision 1; the import then raises the format at revision 2
 	n.Takes.Store(taken + 1)
 	var out, errs bytes.Buffer
 	status := run([]string{"-a", addr, "import", "-", "/i"}, strings.NewReader(lines.String()), &out, &errs)
@@ -46,7 +47,7 @@ func TestImportFailsInTheMiddle(t *testing.T) {
 	assert.T(t, count["unknown"] > 0 && count["not written"] > 0, count)
 	assert.Equal(t, all, taken+count["unknown"]+count["not written"])
 	assert.Equal(t, fmt.Sprintf("doozer: this is not one transaction: clients see the files arrive one by one\n"+
-		"doozer: to take this back: doozer undo -r 0 /i\n"+
+		"doozer: to take this back: doozer undo -change 202 /i\n"+
 		"doozer: not all files are there: %d written, %d unknown, %d not written: import ",
 		taken, count["unknown"], count["not written"]), errs.String()[:strings.Index(errs.String(), "/i/")])
 }

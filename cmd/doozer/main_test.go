@@ -338,3 +338,24 @@ func serveSessions(t *testing.T) (addr string) {
 	}
 	return addr
 }
+
+// The first transactions of a command at format 0 get no author and no tag, and raise the format. The
+// undo must still cover them.
+func TestUndoOfImportThatRaisesFormat(t *testing.T) {
+	n, addr, end, err := testnode.Serve()
+	assert.Equal(t, nil, err)
+	defer end()
+	testnode.Write(t, addr, "/d/before")
+	var dump strings.Builder
+	for i := range client.MostSteps + 1 {
+		fmt.Fprintf(&dump, `{"path":"/d/%d","value":"x"}`+"\n", i)
+	}
+	assert.Equal(t, 0, n.Store.View().Format())
+	in := strings.NewReader(dump.String())
+	assert.Equal(t, 0, run([]string{"-a", addr, "import", "-", "/"}, in, io.Discard, t.Output()))
+	assert.Equal(t, 0, run([]string{"-a", addr, "undo", "-f", "/d"}, nil, io.Discard, t.Output()))
+
+	var left strings.Builder
+	assert.Equal(t, 0, run([]string{"-a", addr, "find", "/d/*"}, nil, &left, t.Output()))
+	assert.Equal(t, "/d/before\n", left.String())
+}

@@ -57,8 +57,8 @@ func (c Client) withoutConn() Client {
 	return c
 }
 
-// fields returns the fields of a line. why may be nil. The fields before "audit" must stay as in release
-// 1.1.0, since filters such as fail2ban match them.
+// fields returns the fields of a line. why may be nil. The fields before "audit" must keep their
+// order, since filters such as fail2ban match them.
 func (c Client) fields(event string, why error, more ...any) []any {
 	fields := []any{"client", c.Addr}
 	if c.Port == load.HTTP {

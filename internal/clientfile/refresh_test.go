@@ -37,7 +37,7 @@ func TestRefresh(t *testing.T) {
 
 	old := File{Nodes: []string{"a:1"}, URLs: []string{"https://hidden"}, CAs: []string{"ca"}}
 	f, warnings := Cluster{Members: []Member{{Addr: "a:1"}}}.Refresh(old)
-	assert.Equal(t, old, *f, "nodes of an older release")
+	assert.Equal(t, old, *f, "nodes that report no CAs")
 	assert.Equal(t, []string{
 		"https://hidden does not answer here, and stays because it may be a proxy",
 		"the nodes do not report their CAs, so the file keeps its CAs",

@@ -57,7 +57,6 @@ func (u *User) explainDenial(v store.View, steps []store.Step, first int) error 
 }
 
 // AlsoDenied returns the indexes of the later steps that the denial of a preview names in its detail.
-// Nodes up to release 1.6.0 name none.
 func AlsoDenied(detail string) (steps []int) {
 	_, numbers, _ := strings.Cut(detail, alsoDenied)
 	for number := range strings.FieldsSeq(numbers) {

@@ -13,19 +13,17 @@ import (
 	"github.com/ha/doozer/internal/origin"
 )
 
-// This file has the format of a drain mark. Its value has only the reasons, because releases up to 1.9.0
-// show the whole value as the reason. Its TTL is that of the drain which lasts longest. The rest is in its
-// note (write metadata), which has one or two lines.
+// This file has the format of a drain mark. Its value has only the reasons. Its TTL is that of the drain
+// which lasts longest. The rest is in its note (write metadata), which has one or two lines.
 //
-// The first line is all that 1.9.0 writes and understands. It is hostNotePrefix, the host, a space and the
-// alias if the only drain is that of a host. Any other text stands for a drain by name, and keeps 1.9.0's
-// "undrain -host" from deleting the mark. If there is no second line, the mark is one drain, with the
+// The first line is hostNotePrefix, the host, a space and the alias if the only drain is that of a host.
+// Any other text stands for a drain by name. If there is no second line, the mark is one drain, with the
 // mark's value, author, time and TTL.
 //
 // The second line is a drainList in JSON.
 //
-// A mark has no note while the cluster has format 0, or if a release up to 1.8.0 has set it: see
-// Drain.isVague.
+// A stored mark has no note if it was written at format 0, by a release up to 1.8.0, or by a plain write:
+// see Drain.isVague.
 const (
 	hostNotePrefix = "drained-host:"
 	byNameNote     = "drained-by-name"
@@ -34,8 +32,8 @@ const (
 
 // drainList is the second line of a mark's note.
 type drainList struct {
-	// Sum is the CRC-32 of the mark's value. A repeated "drain -host" of 1.9.0 replaces the value, and keeps
-	// the note.
+	// Sum is the CRC-32 of the mark's value. In a stored mark, a repeated "drain -host" of release 1.9.0 can
+	// have replaced the value, and kept the note.
 	Sum    uint32        `json:"sum"`
 	Drains []listedDrain `json:"drains"`
 }
@@ -157,15 +155,11 @@ type Mark struct {
 
 var errTooManyDrains = errors.New("its drain mark has no room for so many drains, or such long host names: end one first")
 
-// Mark returns the instance's mark after the change, or nil if the mark is to be deleted. hasNotes is
-// false if the cluster has format 0, where a mark is only the latest drain.
-func (c DrainChange) Mark(hasNotes bool) (*Mark, error) {
+// Mark returns the instance's mark after the change, or nil if the mark is to be deleted.
+func (c DrainChange) Mark() (*Mark, error) {
 	all := slices.Clone(c.after)
 	if len(all) == 0 {
 		return nil, nil
-	}
-	if !hasNotes {
-		return &Mark{Value: []byte(all[0].Reason), TTL: all.ttl()}, nil
 	}
 	for {
 		if mark := all.encode(); len(mark.Note) <= maxNote {

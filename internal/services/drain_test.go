@@ -25,7 +25,7 @@ func markFile(by, value, note string) LinkedFile {
 // write applies a change to the mark of r as the user by.
 func (r *Record) write(t *testing.T, by string, c DrainChange) {
 	t.Helper()
-	mark, err := c.Mark(true)
+	mark, err := c.Mark()
 	assert.Equal(t, nil, err)
 	if r.DrainMark, r.MarkAge = (LinkedFile{}), 0; mark != nil {
 		r.DrainMark = markFile(by, string(mark.Value), string(mark.Note))
@@ -62,7 +62,7 @@ func TestMarksOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// Release 1.9.0 shows the value, and its "undrain -host" deletes a mark whose note begins with that host.
+// The value has the reasons, and the note begins with a host only if its drain is the only one.
 func TestMarksAsEarlierReleasesSeeThem(t *testing.T) {
 	r := new(Record)
 	expect := func(value, note string) {
@@ -110,7 +110,7 @@ func TestFullNoteDropsOnlyEarlierRequests(t *testing.T) {
 	var err error
 	for i := 0; err == nil; i++ {
 		change := r.Drains().Add(NewDrain(fmt.Sprint("host", i), "", "", 0))
-		if _, err = change.Mark(true); err == nil {
+		if _, err = change.Mark(); err == nil {
 			r.write(t, author, change)
 		}
 	}

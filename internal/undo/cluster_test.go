@@ -153,13 +153,13 @@ func (c *testCluster) commit(author string, m Mark, changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
-	begun, parts := c.node.View().Applied(), Split(m.Kind, changes, LimitsOf(1))
+	begun, parts := c.node.View().Applied(), Split(m.Kind, changes, Limits())
 	if c.isInterrupted {
 		parts = [][]Change{parts[0][:1]}
 	}
 	for n, part := range parts {
 		mark := m.ForPart(begun, n == 0, n == len(parts)-1 && !c.isInterrupted).ForChanges(part)
-		steps := slices.Concat(Steps(part, LimitsOf(1))...)
+		steps := slices.Concat(Steps(part, Limits())...)
 		for i, step := range steps {
 			if !step.Kind.IsCheck() {
 				fields := (&origin.Origin{Time: c.now, Author: author}).AppendFields(nil)

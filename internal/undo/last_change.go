@@ -69,6 +69,22 @@ func BeforeLastChange(ctx context.Context, src Source, roots []string, now int64
 	return goals, nil
 }
 
+// goBeforeUnlisted sets the goal to the state just before l.latest. It is for a node that cannot list
+// that change, because its log begins later or has a gap. If the node still has the earlier state, a single
+// revision can be undone, but not a command of several transactions.
+func (l *lastChange) goBeforeUnlisted(ctx context.Context, src Source) error {
+	if err := l.GoBackTo(ctx, src, l.latest-1); err != nil {
+		return err
+	}
+	for _, f := range l.Is {
+		if begun := MarkIn(f.Fields, f.Rev).Begun; f.Rev == l.latest && begun > 0 {
+			return MissingLogError(fmt.Sprintf("the node cannot list the last command at %s, "+
+				"which began after revision %d (-r goes back there)", l.Root, begun))
+		}
+	}
+	return nil
+}
+
 // findLastChange reads the present files at root, and finds the last command that has changed a value or
 // a TTL there, or has moved a file there. Rule 2 in the package comment has the exceptions.
 func findLastChange(ctx context.Context, src Source, root string, now int64) (*lastChange, error) {
@@ -124,8 +140,8 @@ func (l *lastChange) chooseCommand(ctx context.Context, src Source) error {
 		case err != nil:
 			return err
 		case search.chooses(ev, before, after):
-			l.command, err = commandOfEvent(ctx, src, ev)
-			return err
+			l.command = CommandOf(ev.Fields, ev.Rev)
+			return nil
 		}
 
 		skipped++

@@ -107,7 +107,7 @@ func readEvents(ctx context.Context, src Source, root string, from, upTo int64) 
 		}
 
 		for e, err := range readLog(ctx, src, root, rest) {
-			if errors.Is(err, errors.ErrUnsupported) || errors.As(err, new(MissingLogError)) {
+			if errors.As(err, new(MissingLogError)) {
 				err = tooLate
 			}
 			if !yield(eventOf(e), err) {
@@ -121,10 +121,11 @@ func readEvents(ctx context.Context, src Source, root string, from, upTo int64) 
 // directory at the time. It can match other files too.
 func historyGlob(root string) string { return PathOf(root) + "**" }
 
-// eventOf returns the event of an entry that was read with LogFilter.Detail.
+// eventOf returns the event of an entry. If the entry was read without LogFilter.Detail, the event's Fields
+// have only the time and the author, which is enough to recognize an expiry.
 func eventOf(e proto.LogEntry) Event {
-	ev := Event{Path: e.Path, Rev: e.Rev, Del: e.Op == "del", isBare: e.Detail == nil}
-	if ev.isBare {
+	ev := Event{Path: e.Path, Rev: e.Rev, Del: e.Op == "del"}
+	if e.Detail == nil {
 		ev.Fields = (&origin.Origin{Time: e.Time, Author: e.By}).AppendFields(nil)
 	} else {
 		ev.Fields = e.Detail.Fields

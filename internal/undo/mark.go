@@ -33,8 +33,8 @@ func (k Kind) String() string {
 // Mark says to which command a write belongs. It is kept with the write, so it needs no permissions and
 // no file of its own, and cannot outlive the write. The zero value is no mark.
 //
-// A mark is stored in two fields of the write's metadata. The note has Begun, in a form of fixed length
-// that all releases read. The tag has the rest, and nodes up to release 1.6.0 drop it.
+// A mark is stored in two fields of the write's metadata. The note has Begun, in a form of fixed length.
+// The tag has the rest. A change lacks the tag if it was stored at format 0, or by a release up to 1.6.0.
 type Mark struct {
 	Kind Kind
 	// Begun is the revision before the command's first write. It is 0 in a new mark until Resume or
@@ -153,8 +153,8 @@ const (
 	undoNoteLen   = importNoteLen + 8 + 1
 )
 
-// Note returns the note for the write of a file with this mark, or nil. Older releases recognize a move
-// by its note, so even a move in a single transaction gets a note.
+// Note returns the note for the write of a file with this mark, or nil. Even a move in a single
+// transaction gets a note, so that it is recognized where the tag is dropped.
 func (m Mark) Note(path string) []byte {
 	if m.Begun == 0 || (m.isOnly && m.Kind != Move) {
 		return nil
@@ -175,7 +175,7 @@ func (m Mark) Note(path string) []byte {
 }
 
 // A tag is the kind, a byte of flags, id in 4 bytes, and three varints: undoes, files, and one that only
-// release 1.7.0 uses. The depths of two roots can follow in a byte each. Later releases may append more.
+// stored tags of release 1.7.0 use. The depths of two roots can follow in a byte each. Later releases may append more.
 const (
 	tagHeadLen = 6
 
@@ -183,7 +183,7 @@ const (
 	flagInPart  = 1 << 1 // the command has several transactions, and the write's note has Mark.Begun
 	movesShift  = 2
 	movesMask   = 3
-	flagToFirst = 1 << 5 // bit 4 is reserved, because release 1.7.0 has used it
+	flagToFirst = 1 << 5 // bit 4 is reserved, because stored tags of release 1.7.0 use it
 )
 
 // Tag returns the tag for a transaction with this mark, or nil.
@@ -290,13 +290,25 @@ func (c Command) Is(other Command) bool {
 		return false
 	case c.hasTag && other.hasTag:
 		return c.id == other.id && c.user() == other.user()
+	case c.Author == "" || other.Author == "": // a write at format 0 has no author, and its note raises the format
+		return true
 	}
 	return origin.UserOrAddr(c.Author) == origin.UserOrAddr(other.Author)
 }
 
+// hasUnmarked reports whether a change belongs to a command although it has no mark. In history that
+// release 1.0.0 has stored, deletions have no notes. Such a change counts if it has the command's author,
+// and lies within the command's revisions.
+func (c Command) hasUnmarked(ev Event) bool {
+	if c.Begun == 0 || ev.Rev <= c.Begun || ev.Rev >= c.Rev {
+		return false
+	}
+	mayLackNote := ev.Del && c.Kind == Undo && !c.hasTag && origin.Note(ev.Fields) == nil
+	return mayLackNote && origin.Of(ev.Fields).Author == c.Author
+}
+
 // Key returns a text that is the same for all changes of a command that has several transactions. The
-// exception is a transaction that a node of an older release has written: that node drops the command's
-// id, so the key differs.
+// exception is a transaction without a tag: it lacks the command's id, so the key differs.
 func (c Command) Key() string {
 	if !c.hasTag {
 		return fmt.Sprintf("%d//%s", c.Begun, origin.UserOrAddr(c.Author))

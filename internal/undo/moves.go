@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/ha/doozer/internal/rights"
@@ -389,4 +390,23 @@ func (p *Plan) orderMovedValues() (movedAway []string) {
 		}
 	}
 	return movedAway
+}
+
+// inferRoots derives the two roots of a move from the paths in its transaction, if the stored mark lacks
+// them: it has no tag, or one from before tags had roots. It returns nil if the paths do not pair up. A
+// move keeps the order of its files, so the first source belongs to the first target.
+func (t *movingTxn) inferRoots() *moveRoots {
+	targets := slices.Sorted(slices.Values(t.written))
+	sources := without(slices.Clone(t.all), targets)
+	if t.Kind != Move || len(sources) == 0 || len(sources) != len(targets) {
+		return nil
+	}
+	r := &moveRoots{sources[0], targets[0]}
+	for path.Base(r.from) == path.Base(r.to) && CheckApart(path.Dir(r.from), path.Dir(r.to)) == nil {
+		r.from, r.to = path.Dir(r.from), path.Dir(r.to)
+	}
+	if !slices.EqualFunc(sources, targets, func(from, to string) bool { return Rebase(from, r.from, r.to) == to }) {
+		return nil
+	}
+	return r
 }

@@ -49,7 +49,6 @@
 //	transfer.go     the Merge of a copy or a move within the cluster
 //	plan.go         Compare, which finds the changes
 //	split.go        Split, which puts them into transactions
-//	compat.go       the history and the nodes of older releases
 //
 // Each write depends on the revision that its file had in the plan, so none overwrites a later one. A
 // plan is only the difference between two states, so an interrupted command continues by planning again.

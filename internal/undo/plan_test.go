@@ -52,23 +52,22 @@ func manyFiles(n int, dir, value string) Tree {
 
 func TestSplitKeepsToEachLimit(t *testing.T) {
 	for name, c := range map[string]struct {
-		is, was       Tree
-		format, parts int
+		is, was Tree
+		parts   int
 	}{
-		"most steps":       {manyFiles(512, "/d", "a"), manyFiles(512, "/d", "b"), 1, 1},
-		"one more":         {nil, manyFiles(513, "/d", "b"), 1, 2},
-		"with checks":      {manyFiles(513, "/d", "a"), manyFiles(513, "/d", "b"), 1, 3},
-		"old nodes":        {nil, manyFiles(129, "/d", "b"), 0, 2},
-		"most bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2)), 1, 1},
-		"more bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2+1)), 1, 2},
-		"deep paths":       {nil, manyFiles(50, strings.Repeat("/d", 99), ""), 1, 2},
-		"long paths":       {nil, manyFiles(500, "/"+strings.Repeat("d", 4000), ""), 1, 2},
-		"file to dir":      {Tree{"/d": plain("")}, manyFiles(1, "/d", ""), 1, 2},
-		"dir to file":      {manyFiles(1, "/d", ""), Tree{"/d": plain("")}, 1, 2},
-		"quota in the way": {Tree{"/ctl/quota/d": plain("1B")}, manyFiles(1, "/d", ""), 1, 2},
-		"other quota":      {Tree{"/ctl/quota/e": plain("1B")}, manyFiles(1, "/d", ""), 1, 1},
+		"most steps":       {manyFiles(512, "/d", "a"), manyFiles(512, "/d", "b"), 1},
+		"one more":         {nil, manyFiles(513, "/d", "b"), 2},
+		"with checks":      {manyFiles(513, "/d", "a"), manyFiles(513, "/d", "b"), 3},
+		"most bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2)), 1},
+		"more bytes":       {nil, manyFiles(2, "/d", strings.Repeat("x", store.MaxValue/2+1)), 2},
+		"deep paths":       {nil, manyFiles(50, strings.Repeat("/d", 99), ""), 2},
+		"long paths":       {nil, manyFiles(500, "/"+strings.Repeat("d", 4000), ""), 2},
+		"file to dir":      {Tree{"/d": plain("")}, manyFiles(1, "/d", ""), 2},
+		"dir to file":      {manyFiles(1, "/d", ""), Tree{"/d": plain("")}, 2},
+		"quota in the way": {Tree{"/ctl/quota/d": plain("1B")}, manyFiles(1, "/d", ""), 2},
+		"other quota":      {Tree{"/ctl/quota/e": plain("1B")}, manyFiles(1, "/d", ""), 1},
 	} {
-		parts := Split(Undo, Compare(c.is, c.was).Changes, LimitsOf(c.format))
+		parts := Split(Undo, Compare(c.is, c.was).Changes, Limits())
 		assert.Equal(t, c.parts, len(parts), name)
 	}
 }
@@ -80,7 +79,7 @@ func TestSplitMakesRoomFirst(t *testing.T) {
 		"/ctl/quota/y": plain("2MB"), "/ctl/quota/x": plain("1MB"),
 	}
 	var got [][]string
-	for _, part := range Split(Undo, (&Goal{Root: "/", Is: is, Want: was}).compare(nil).Changes, LimitsOf(1)) {
+	for _, part := range Split(Undo, (&Goal{Root: "/", Is: is, Want: was}).compare(nil).Changes, Limits()) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{
@@ -126,7 +125,7 @@ func TestRootsOfMove(t *testing.T) {
 			txn.addFile(r.from+name, true)
 		}
 		assert.Equal(t, &r, txn.findRoots())
-		txn.roots = rootDepths{} // as from an older release
+		txn.roots = rootDepths{} // as in a stored tag without roots
 		assert.Equal(t, &r, txn.findRoots())
 		txn.addFile(r.to+"/z", false)
 		assert.T(t, txn.findRoots() == nil, "files are hidden")
@@ -145,7 +144,7 @@ func TestRootsOfRenamedFile(t *testing.T) {
 	}
 }
 
-// Released programs know a note only by its exact form.
+// Stored notes are recognized only by their exact form.
 func TestNotesKeepTheirReleasedForm(t *testing.T) {
 	const begun = "\x00u\x00\x00\x00\x00\x00\x00\x00\x07"
 	for _, c := range []struct {
@@ -178,7 +177,8 @@ func TestWhichChangesAreOneCommand(t *testing.T) {
 		want  bool
 	}{
 		"from another host":    {change(part, 9, "ann@10.0.0.2", true), true},
-		"through an old node":  {change(part, 9, "ann@10.0.0.1", false), true},
+		"at format 0":          {change(part, 9, "", false), true},
+		"without a tag":        {change(part, 9, "ann@10.0.0.1", false), true},
 		"of another user":      {change(part, 9, "bob@10.0.0.1", true), false},
 		"with other arguments": {change(NewMark(Move, "b").ForPart(7, true, false), 9, "ann@10.0.0.1", true), false},
 		"of one transaction":   {change(small, 9, "ann@10.0.0.1", true), false},
@@ -192,7 +192,7 @@ func TestImportDeletesLast(t *testing.T) {
 	p, err := m.Plan(Tree{"/a": plain(""), "/in-the-way": plain("")})
 	assert.Equal(t, nil, err)
 	var got [][]string
-	for _, part := range Split(Import, p.Changes, LimitsOf(1)) {
+	for _, part := range Split(Import, p.Changes, Limits()) {
 		got = append(got, pathsOf(part))
 	}
 	assert.Equal(t, [][]string{{"/in-the-way"}, {"/b", "/in-the-way/c"}, {"/a"}}, got)
@@ -240,7 +240,7 @@ func TestSplitKeepsChainOfMovesTogether(t *testing.T) {
 			Change{Path: "/prod" + name, Is: newer, Want: older, movesBackTo: "/staging" + name},
 			Change{Path: "/staging" + name, Want: newer})
 	}
-	limits := LimitsOf(1)
+	limits := Limits()
 	limits.Steps = 5
 	var written [][]string
 	for _, part := range Split(Undo, changes, limits) {
@@ -262,7 +262,7 @@ func TestSplitRestoresEachLinkOfLargeChainFirst(t *testing.T) {
 		{Path: "/a", Is: large(2), Want: large(1), movesBackTo: "/b"},
 		{Path: "/b", Is: large(1), Want: large(2), movesBackTo: "/c"},
 		{Path: "/c", Want: large(1)},
-	}, LimitsOf(1)) {
+	}, Limits()) {
 		order = append(order, part[0].Path)
 	}
 	assert.Equal(t, []string{"/c", "/b", "/a"}, order)

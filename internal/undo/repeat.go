@@ -10,7 +10,7 @@ package undo
 //
 // The second run finds that Ann's newest write there has the same id as the run, 7c1e, and says that
 // more follows. So it takes over "begun 10", and the undo of 11 or 13 plans all 600 files. If Ann had
-// written 12, or if an old node had dropped the tag of 11, the second run would be a command of its own.
+// written 12, or if 11 had no tag, as at format 0, the second run would be a command of its own.
 
 import (
 	"cmp"
@@ -112,7 +112,7 @@ func findChange(
 ) (Command, error) {
 	f.Detail = 1
 	for e, err := range readLog(ctx, src, root, f) {
-		if errors.Is(err, errors.ErrUnsupported) || errors.As(err, new(MissingLogError)) {
+		if errors.As(err, new(MissingLogError)) {
 			break
 		}
 		if c := CommandOf(eventOf(e).Fields, e.Rev); err != nil || isWanted(c) {

@@ -71,7 +71,7 @@ func findCommand(ctx context.Context, src Source, roots []string, rev, now int64
 			return Command{}, err
 		}
 		if ev.Rev > 0 {
-			return commandOfEvent(ctx, src, ev)
+			return CommandOf(ev.Fields, ev.Rev), nil
 		}
 	}
 	return Command{}, ErrNoMatch

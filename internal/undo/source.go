@@ -45,8 +45,7 @@ type Source interface {
 	// upTo must have such a change. If the history ends earlier, the last result is store.ErrTooLate.
 	History(ctx context.Context, glob string, from, upTo int64) iter.Seq2[Event, error]
 
-	// Log returns a page of the changes of a root. Unlike History it also searches the journal. A node
-	// without a log causes errors.ErrUnsupported.
+	// Log returns a page of the changes of a root. Unlike History it also searches the journal.
 	Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error)
 }
 
@@ -56,8 +55,6 @@ type Event struct {
 	Rev    int64
 	Fields []byte
 	Del    bool
-
-	isBare bool // the event is from an old node's log, so Fields has only the time and the author
 }
 
 // isExpiry reports whether the cluster has deleted a file because its TTL or its session has ended.

@@ -16,11 +16,8 @@ type Size struct{ Steps, Values, Names, Paths int }
 // maxPathBytes keeps a transaction with the largest values below the size of a frame.
 const maxPathBytes = 1 << 20
 
-// LimitsOf returns the limits of a transaction in a cluster with that format of mutations.
-func LimitsOf(format int) Size {
-	if format == 0 {
-		return Size{store.MaxStepsOfFormat0, store.MaxValueOfFormat0, store.MaxTxnNames, maxPathBytes}
-	}
+// Limits returns the limits of a transaction.
+func Limits() Size {
 	// Leave room for the checks that the node adds for a restricted user. Each has a path of three
 	// components, /ctl/user/NAME.
 	return Size{store.MaxSteps, store.MaxValue, store.MaxTxnNames - 3*store.MaxChecks, maxPathBytes}

@@ -21,7 +21,7 @@ var (
 	headingLine = regexp.MustCompile(`^(#+) +(.*)`)
 	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 
-	// renamedHeading matches a heading, and below it the anchors that earlier releases print for it.
+	// renamedHeading matches a heading, and below it the anchors of its former names, which links still use.
 	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
 
 	// hiddenComment matches a comment for tests or generators, on its own line or within one.

@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/sys/proc"
 )
 
@@ -97,12 +96,9 @@ func readReports(r io.Reader, hear func(Report)) (failure string) {
 // explainEnd returns why a child has ended, from the result of Wait and the failure that the child has
 // reported.
 func explainEnd(err error, failure string) error {
-	exit, exited := errors.AsType[*exec.ExitError](err)
 	switch {
 	case failure != "":
 		return errors.New(failure)
-	case exited && exit.ExitCode() == cli.ExitUsage: // an old release does not know the flag -child
-		return errors.New(ProgramName + " is too old for -etcd: " + sameRelease)
 	case err != nil:
 		return fmt.Errorf("%s has ended: %w", ProgramName, err)
 	}

@@ -15,7 +15,7 @@ func TestCheck(t *testing.T) {
 	for script, want := range map[string]string{
 		`read s; echo '{"Version":"v9","Later":1}'`:   "<nil>",
 		`read s; echo '{"Failure":"no key"}'; exit 1`: "no key",
-		`exit 64`:    "doozer-etcd is too old for -etcd: " + sameRelease,
+		`exit 64`:    "doozer-etcd has ended: exit status 64",
 		`echo hello`: "doozer-etcd has ended without an answer: " + sameRelease,
 		`kill -9 $$`: "doozer-etcd has ended: signal: killed",
 	} {

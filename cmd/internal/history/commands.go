@@ -29,15 +29,18 @@ type Command struct {
 }
 
 // CommandOf returns the command of a change that was read with LogFilter.Detail.
-func CommandOf(e proto.LogEntry) undo.Command {
-	if e.Detail == nil { // nodes of older releases send no details
-		return undo.Command{Rev: e.Rev, Author: e.By}
+func CommandOf(e proto.LogEntry) undo.Command { return undo.CommandOf(fieldsOf(e), e.Rev) }
+
+// fieldsOf returns the metadata of a change, or nil if it was read without LogFilter.Detail.
+func fieldsOf(e proto.LogEntry) []byte {
+	if e.Detail == nil {
+		return nil
 	}
-	return undo.CommandOf(e.Detail.Fields, e.Rev)
+	return e.Detail.Fields
 }
 
 // addChange adds a change to c, which so far covers a single revision. Not every change has the
-// undo.Mark, because older nodes drop it from deletions.
+// undo.Mark, because stored deletions from release 1.0.0 lack it.
 func (c *Command) addChange(e proto.LogEntry) {
 	if c.Files++; e.Op == "set" {
 		c.sets++
@@ -52,11 +55,7 @@ func (c *Command) addChange(e proto.LogEntry) {
 // DrainVerbOf returns "drain" or "undrain" for the change of a drain mark, and "" for other files. Without
 // the entry's Detail, an undrain that leaves another drain counts as a drain.
 func DrainVerbOf(e proto.LogEntry) string {
-	var fields []byte
-	if e.Detail != nil {
-		fields = e.Detail.Fields
-	}
-	return services.DrainVerbOf(e.Path, e.Op == "del", fields)
+	return services.DrainVerbOf(e.Path, e.Op == "del", fieldsOf(e))
 }
 
 // kind returns the name of the command's kind, such as "import" or "txn". Several deletions without an

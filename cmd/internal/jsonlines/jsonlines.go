@@ -20,8 +20,7 @@ func NewEncoder(w io.Writer) *json.Encoder {
 	return enc
 }
 
-// SetFor returns the "event" of a file with a TTL, such as "set for 10m0s", in an export. Imports of all
-// releases accept it.
+// SetFor returns the "event" of a file with a TTL, such as "set for 10m0s", in an export.
 func SetFor(lifetime time.Duration) string { return setWord + string(ctl.FormatLifetime(lifetime)) }
 
 // LifetimeOf returns the TTL in an exported event such as "set for 10m0s", or 0 for any other event.

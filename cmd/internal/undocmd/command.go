@@ -260,7 +260,7 @@ func (cmd *Command) checkHasExisted(ctx context.Context, path string) error {
 		return refusalf(client.ErrNoEnt, "%s: no file matches, neither then nor now", path)
 	}
 	_, err := cmd.source().LastChange(ctx, path)
-	if isAny(err, client.ErrNoEnt, client.ErrTooLate, client.ErrUnknownVerb) {
+	if isAny(err, client.ErrNoEnt, client.ErrTooLate) {
 		return refusalf(client.ErrNoEnt, "%s: %v, neither then nor now", path, client.ErrNoEnt)
 	}
 	return err
@@ -287,10 +287,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	}
 
 	mark, isOne := undo.MarkOf(goals)
-	r, err := cmd.newRun(ctx, mark, goals, p.Changes)
-	if err != nil {
-		return 0, err
-	}
+	r := cmd.newRun(mark, goals, p.Changes)
 	var refusal error
 	if len(r.parts) > 1 && !isOne {
 		refusal = cli.Usagef("the undo of %s takes several transactions, and could not continue after an interruption, "+

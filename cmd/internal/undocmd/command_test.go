@@ -23,7 +23,6 @@ import (
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )
@@ -260,7 +259,7 @@ func TestUndoOfAnotherUserIsTakenBack(t *testing.T) {
 		p, err := undo.PlanOf(&g)
 		assert.Equal(t, nil, err)
 		m, _ := undo.MarkOf([]*undo.Goal{&g})
-		write := undo.Steps(p.Changes, undo.LimitsOf(1))[0][1]
+		write := undo.Steps(p.Changes, undo.Limits())[0][1]
 		write.Fields = origin.AppendNote(nil, m.ForPart(now, true, false).Note(write.Path))
 		write.Fields = (&origin.Origin{Author: "ann@10.0.0.7"}).AppendFields(write.Fields)
 		mutation, err := store.EncodeTxn([]store.Step{write})
@@ -370,14 +369,6 @@ func TestUndoOfWholePushFromTheLog(t *testing.T) {
 	}
 }
 
-// withoutDetail is withoutHistory for a node of an older release.
-type withoutDetail struct{ withoutHistory }
-
-func (s withoutDetail) Log(ctx context.Context, root string, f proto.LogFilter) (*proto.LogPage, error) {
-	f.Detail = 0
-	return s.source.Log(ctx, root, f)
-}
-
 // Undo brings back what a push has deleted to make room for a file or a directory.
 func TestUndoOfSwap(t *testing.T) {
 	for before, after := range map[string]string{"/d/a": "/d/a/b", "/d/a/b": "/d/a"} {
@@ -387,7 +378,7 @@ func TestUndoOfSwap(t *testing.T) {
 		now, err := c.command(nil).Push(t.Context(), push)
 		assert.Equal(t, nil, err)
 		journal := withoutHistory{source{Client: c.client}}
-		for i, src := range []undo.Source{journal.source, journal, withoutDetail{journal}} {
+		for i, src := range []undo.Source{journal.source, journal} {
 			for _, root := range []string{"/d", "/d/a"} {
 				g, err := undo.BeforeLastChange(t.Context(), src, []string{root}, now, "")
 				assert.Equal(t, nil, err)

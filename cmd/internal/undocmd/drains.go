@@ -22,7 +22,7 @@ func (cmd *Command) explainDrain(ctx context.Context, rev int64, goals []*undo.G
 		return ""
 	}
 	page, err := cmd.source().Log(ctx, ctl.Drained, proto.LogFilter{From: rev, To: rev, Detail: 1})
-	if err != nil || len(page.Changes) == 0 { // a user may lack the permission, and an old node has no log
+	if err != nil || len(page.Changes) == 0 { // a user may lack the permission
 		return ""
 	}
 

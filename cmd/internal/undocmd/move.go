@@ -28,10 +28,7 @@ func (cmd *Command) Move(ctx context.Context, t *undo.Transfer, isDryRun bool) (
 	if err != nil {
 		return 0, nothingWritten(err)
 	}
-	r, err := cmd.newRun(ctx, t.Mark(), goals, p.Changes)
-	if err != nil {
-		return 0, nothingWritten(err)
-	}
+	r := cmd.newRun(t.Mark(), goals, p.Changes)
 
 	cmd.paths = []string{t.From, t.To}
 	cmd.reportLeftOut(&p)

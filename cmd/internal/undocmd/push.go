@@ -39,10 +39,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 		return 0, nothingWritten(err)
 	}
 	g.Deletes = countDeletions(p.Changes) > 0
-	r, err := cmd.newRun(ctx, push.Mark, []*undo.Goal{g}, p.Changes)
-	if err != nil {
-		return 0, nothingWritten(err)
-	}
+	r := cmd.newRun(push.Mark, []*undo.Goal{g}, p.Changes)
 	r.isPush = true
 
 	if !push.DryRun {
@@ -69,7 +66,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	}
 
 	if r.whole && len(p.Changes) > 0 {
-		if r.guard, err = newPushGuard(ctx, cmd.Client, push, g, r.format); err != nil {
+		if r.guard, err = newPushGuard(ctx, cmd.Client, push, g); err != nil {
 			return 0, nothingWritten(err)
 		}
 	}
@@ -182,9 +179,6 @@ func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, 
 	deleted := make(undo.Tree)
 	for wanted := (proto.LogFilter{From: since + 1, To: g.Now, Clients: true}); ; {
 		page, err := cmd.Client.Log(ctx, g.Root, wanted)
-		if errors.Is(err, client.ErrUnknownVerb) {
-			return cmd.findDeletedWithoutLog(ctx, since, created)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -198,22 +192,6 @@ func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, 
 		}
 		wanted = wanted.After(page)
 	}
-}
-
-// findDeletedWithoutLog returns those of the missing paths that were deleted after the given revision.
-// It is the fallback for a node of release 1.1.0, which has to read its journal once for each path.
-func (cmd *Command) findDeletedWithoutLog(ctx context.Context, since int64, paths []string) (undo.Tree, error) {
-	deleted := make(undo.Tree)
-	for _, path := range paths {
-		last, err := cmd.Client.LastChange(ctx, path)
-		if err != nil && !isAny(err, client.ErrNoEnt, client.ErrTooLate) {
-			return nil, err
-		}
-		if last > since {
-			deleted[path] = undo.File{Rev: since}
-		}
-	}
-	return deleted, nil
 }
 
 // checkPushed returns an error unless the directory matches the source at rev, the revision that Push

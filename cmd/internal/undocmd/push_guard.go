@@ -22,10 +22,9 @@ type pushGuard struct {
 	byRange bool
 }
 
-// newPushGuard returns the checks that make a push fail if its target changes concurrently. format is
-// the cluster's data format, where 0 cannot check a whole directory at once.
-func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goal, format int) (*pushGuard, error) {
-	guard := &pushGuard{push: push, goal: *g, byRange: format > 0 && !g.IsFile()}
+// newPushGuard returns the checks that make a push fail if its target changes concurrently.
+func newPushGuard(ctx context.Context, c *client.Client, push *Push, g *undo.Goal) (*pushGuard, error) {
+	guard := &pushGuard{push: push, goal: *g, byRange: !g.IsFile()}
 	if !guard.byRange {
 		return guard, nil
 	}

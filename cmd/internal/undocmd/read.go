@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
@@ -38,7 +37,6 @@ func (s source) optionsAt(rev int64) []client.ReadOption {
 func plannerError(err error) error {
 	for refused, kind := range map[error]error{
 		client.ErrTooLate: store.ErrTooLate, client.ErrNoEnt: store.ErrNoEnt, client.ErrPermission: rights.ErrDenied,
-		client.ErrUnknownVerb: errors.ErrUnsupported,
 	} {
 		if errors.Is(err, refused) {
 			return &refusal{err.Error(), errors.Join(err, kind)}
@@ -107,7 +105,7 @@ func (s source) FirstKept(ctx context.Context) int64 {
 
 // Now implements undo.Source.
 func (s source) Now(ctx context.Context) time.Time {
-	if st, err := s.Status(ctx); err == nil && !st.Time.IsZero() {
+	if st, err := s.Status(ctx); err == nil {
 		return st.Time
 	}
 	return time.Now()
@@ -193,12 +191,4 @@ func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) (
 // tree.
 func ReadTree(ctx context.Context, c *client.Client, root string, rev int64) (undo.Tree, error) {
 	return undo.ReadTree(ctx, source{Client: c}, root, rev)
-}
-
-// ReadFormat returns the number of the data format that the cluster uses, which determines the kinds of
-// writes that it supports.
-func ReadFormat(ctx context.Context, c *client.Client) (int, error) {
-	text, _, err := c.Get(ctx, ctl.Format)
-	format, _ := ctl.FormatNumbers(string(text))
-	return format, err
 }

@@ -18,30 +18,22 @@ import (
 // run holds the transactions that one invocation of a command has to write.
 type run struct {
 	applier
-	kind   undo.Kind
-	goals  []*undo.Goal // the paths that the run writes, with their present files
-	parts  [][]undo.Change
-	files  int
-	format int
+	kind  undo.Kind
+	goals []*undo.Goal // the paths that the run writes, with their present files
+	parts [][]undo.Change
+	files int
 
 	again string // the text after "continue with" in messages, or "" for none
 }
 
 // newRun splits the changes of a command into transactions.
-func (cmd *Command) newRun(ctx context.Context, m undo.Mark, goals []*undo.Goal, changes []undo.Change) (*run, error) {
-	format, err := ReadFormat(ctx, cmd.Client)
-	if err != nil {
-		return nil, err
-	}
-	r := &run{kind: m.Kind, goals: goals, files: len(changes), format: format, again: "the same command"}
-	r.client, r.limits, r.rev = cmd.Client, undo.LimitsOf(format), goals[0].Now
+func (cmd *Command) newRun(m undo.Mark, goals []*undo.Goal, changes []undo.Change) *run {
+	r := &run{kind: m.Kind, goals: goals, files: len(changes), again: "the same command"}
+	r.client, r.limits, r.rev, r.mark = cmd.Client, undo.Limits(), goals[0].Now, m
 	r.missing = make(map[string]bool)
-	if format > 0 { // the oldest data format, 0, cannot record which command a write belongs to
-		r.mark = m
-	}
 	r.parts = undo.Split(m.Kind, changes, r.limits)
 	r.whole = len(r.parts) == 1
-	return r, nil
+	return r
 }
 
 // write commits the run's transactions, and prints the command that undoes them. After an error it
@@ -62,10 +54,7 @@ func (cmd *Command) write(ctx context.Context, r *run) (err error) {
 		bar.End()
 	}
 
-	switch {
-	case r.format == 0 && len(r.parts) > 1 && r.done > 0:
-		cmd.report("to take this back: doozer undo -r %d %s", r.begun, cmd.Words(cmd.paths))
-	case r.done > 0 || r.unsure:
+	if r.done > 0 || r.unsure {
 		cmd.ReportUndo(ctx, r.mark, r.begun, r.written, pathsOfAllRuns(r.mark, cmd.paths)...)
 	}
 	if len(r.changed) > 0 && r.kind == undo.Undo {
@@ -104,22 +93,14 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 
 // NewWriter returns the writer for an import or a copy that is not a push. target has the present files,
 // which are needed to continue an interrupted run. If target is nil, each run is a new command. The
-// writer labels its writes with m, for undo, unless the cluster cannot store such labels yet, as during
-// an upgrade.
+// writer labels its writes with m, for undo.
 func (cmd *Command) NewWriter(ctx context.Context, m undo.Mark, target *undo.Goal) (w putfiles.Writer, err error) {
 	var goals []*undo.Goal
 	if target != nil {
 		goals = append(goals, target)
 	}
-	format, err := ReadFormat(ctx, cmd.Client)
-	if err != nil {
-		return w, err
-	}
 	w.Client, w.MarksEnd = cmd.Client, target != nil
-	m, w.Begun, err = cmd.beginRun(ctx, m, goals)
-	if format > 0 {
-		w.Mark = m
-	}
+	w.Mark, w.Begun, err = cmd.beginRun(ctx, m, goals)
 	return w, err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/origin"
 	"github.com/ha/doozer/internal/rights"
@@ -178,4 +179,13 @@ func (n *Node) Audit() *audit.Log {
 		return &audit.Log{Warn: slog.New(slog.DiscardHandler).Warn}
 	}
 	return n.AuditLog
+}
+
+// RaiseFormatFor raises the format of the tree if a mutation needs that, as a real node does before it
+// proposes the mutation.
+func (n *Node) RaiseFormatFor(mutation []byte) {
+	if format := store.FormatOf(mutation); format > n.Tree.View().Format() {
+		m, _ := store.EncodeSet(ctl.Format, []byte(ctl.FormatText(format, format)), store.Clobber) // the path is valid
+		n.Append(m)
+	}
 }

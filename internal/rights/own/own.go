@@ -16,26 +16,11 @@ import (
 
 // Rights returns the rights of a client.
 func Rights(ctx context.Context, c *client.Client) (proto.Rights, error) {
-	if st, err := c.Status(ctx); err == nil && st.Rights != "" {
-		return st.Rights, nil
+	st, err := c.Status(ctx)
+	if err != nil {
+		return "", err
 	}
-
-	// Nodes up to release 1.2.0 do not report rights in their status, so probe which listings they
-	// refuse.
-	if err := tryListing(ctx, c, ctl.Users); !errors.Is(err, client.ErrPermission) {
-		return proto.RightsAdmin, err
-	}
-	if err := tryListing(ctx, c, ctl.Sessions); !errors.Is(err, client.ErrPermission) {
-		return proto.RightsReader, err
-	}
-	return proto.RightsRules, nil
-}
-
-func tryListing(ctx context.Context, c *client.Client, dir string) error {
-	for _, err := range c.Walk(ctx, dir+"/*", client.Local()) {
-		return err
-	}
-	return nil
+	return st.Rights, nil
 }
 
 // CountWritable returns how many of paths, counted from the first, a user with rules may write.
@@ -43,8 +28,8 @@ func tryListing(ctx context.Context, c *client.Client, dir string) error {
 // Users cannot read their rules, but a node names the first denied step of a transaction. So
 // CountWritable sends a dry run, whose last step is denied to every user with rules: nothing is
 // proposed. That step also always fails, so nothing is written for a user that has become an
-// administrator. Nodes do not log the last step as a refusal: see audit.IsDryRun. With isPreview, nodes
-// after release 1.6.0 log no refusal at all.
+// administrator. Nodes do not log the last step as a refusal: see audit.IsDryRun. With isPreview, they
+// log no refusal at all.
 func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (int, error) {
 	err := tryWriting(ctx, c, isPreview, paths)
 	if errors.Is(err, client.ErrPermission) {
@@ -55,9 +40,8 @@ func CountWritable(ctx context.Context, c *client.Client, isPreview bool, paths 
 }
 
 // FindReadOnly returns the indexes of the files that a user with rules may not write. It sends a dry run
-// (see CountWritable), and repeats it after each denied file. If isPreview is true, nodes after release
-// 1.6.0 name all denied files at once. The error is client.ErrPermission if no rule lets the user write
-// anything.
+// (see CountWritable), and repeats it after each denied file. If isPreview is true, the node names all
+// denied files at once. The error is client.ErrPermission if no rule lets the user write anything.
 func FindReadOnly(ctx context.Context, c *client.Client, isPreview bool, paths ...string) (denied []int, err error) {
 	for next := 0; next < len(paths); {
 		err := tryWriting(ctx, c, isPreview, paths[next:])
@@ -99,7 +83,7 @@ func MayRead(ctx context.Context, c *client.Client, path string) (bool, error) {
 }
 
 // MayReadAll reports whether a client may read all files below a directory, whichever there are. For the
-// root directory, /ctl is ignored. Nodes after release 1.6.0 log no refusal for this question.
+// root directory, /ctl is ignored. Nodes log no refusal for this question.
 func MayReadAll(ctx context.Context, c *client.Client, dir string, opts ...client.ReadOption) (bool, error) {
 	glob := strings.TrimSuffix(dir, "/") + "/**"
 	_, err := c.Search(ctx, client.Search{Glob: glob, NoFiles: true, SomeReadable: true, AllReadable: true}, opts...)
@@ -110,8 +94,7 @@ func MayReadAll(ctx context.Context, c *client.Client, dir string, opts ...clien
 }
 
 // MayCheckRange reports whether a user with rules may check all files below a directory in a
-// transaction. It sends a dry run, which writes nothing. The cluster must have mutation format 1 or
-// later.
+// transaction. It sends a dry run, which writes nothing.
 func MayCheckRange(ctx context.Context, c *client.Client, dir string) (bool, error) {
 	_, err := c.Commit(ctx, new(client.Txn).CheckRange(client.Range{Dir: dir}, 0, 0).Check(ctl.Users, math.MaxInt64))
 	if step, ok := client.FailedStep(err); ok {

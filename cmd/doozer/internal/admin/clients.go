@@ -65,9 +65,6 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 	switch {
 	case errors.Is(err, client.ErrPermission):
 		return fmt.Errorf("only administrators see the clients: %w", err)
-	case errors.Is(err, client.ErrUnknownVerb):
-		return fmt.Errorf("the release of %s does not count clients; upgrade it, or ask another node: %w",
-			inv.Client.Addr(), err)
 	case err != nil:
 		return err
 	}

@@ -108,9 +108,6 @@ func (l *changeLog) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	if err == nil && len(args) == 0 && l.change == 0 {
 		reportSessionFlood(ctx, inv)
 	}
-	if errors.Is(err, client.ErrUnknownVerb) {
-		return fmt.Errorf(`%w: the node is of an older release; "doozer-backup log" reads its journal`, err)
-	}
 	return err
 }
 

@@ -96,7 +96,7 @@ func surveyNodes(ctx context.Context, inv *subcmd.Invocation, fresh time.Duratio
 	return cl, ctx.Err()
 }
 
-// readNodes reads the nodes, the slots and the format from /ctl.
+// readNodes reads the nodes and the slots from /ctl.
 func (cl *cluster) readNodes(ctx context.Context, c *client.Client, opt client.ReadOption) error {
 	of := func(id string) *node {
 		n := cl.findNode(id)

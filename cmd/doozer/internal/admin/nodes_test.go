@@ -54,7 +54,7 @@ func TestFindSlowMembers(t *testing.T) {
 			reports("--s", 300, 0, 0),
 			"slow: C:1, which answers in 25ms\n",
 		},
-		{"the members are of an older release", reports("", []int64{}...), nil, nil, ""},
+		{"the members report no times", reports("", []int64{}...), nil, nil, ""},
 	} {
 		cl := &cluster{}
 		for i, says := range []*client.Status{c.a, c.b, c.c} {

@@ -151,7 +151,7 @@ func printStatus(inv *subcmd.Invocation, cl *cluster) {
 		cl.describeFreeSlots()+cl.describeForgottenSlots(latest.Recovery, showsVerdict(inv))+
 			cl.describeSlowMembers()+cl.describeFullNodes())
 
-	if reportsStoreSize(latest) {
+	if latest.Bytes > 0 { // the status is empty if no node has answered
 		inv.Printf("%s\n", describeRoom("the store", latest.Bytes, latest.MaxBytes))
 	}
 	for _, q := range latest.Quotas {
@@ -289,8 +289,8 @@ func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFi
 	if recovery == nil || !recovery.On || cl.quorum != nil { // without a majority no slot can change
 		return ""
 	}
-	// vacant lists the journals that count toward the quorum but belong to no member. They occur because
-	// older releases leave slots free.
+	// vacant lists the journals that count toward the quorum but belong to no member. A cluster's stored slots
+	// can be free while their journals still count.
 	var vacant []string
 	for _, j := range recovery.Journals {
 		if !slices.ContainsFunc(cl.members(), func(n *node) bool { return n.journal == j.ID }) {

@@ -52,7 +52,7 @@ func printGlance(inv *subcmd.Invocation, cl *cluster) {
 	t.Print()
 
 	var summary []string
-	if reportsStoreSize(latest) {
+	if latest.Bytes > 0 { // the status is empty if no node has answered
 		summary = append(summary, describeRoom("the store", latest.Bytes, latest.MaxBytes),
 			cli.Plural(latest.Sessions, "session", "sessions"))
 	}

@@ -228,16 +228,12 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 		return p.preview(ctx)
 	}
 
-	var format int
 	var w putfiles.Writer
 	cmd := newCommand(p.Invocation)
 	cmd.Client = p.Client // no write waits for the disks: -durable waits once, at the end
 	disks, err := p.BeginDiskWait(ctx)
 	if err == nil {
 		err = cmp.Or(p.planFiles(ctx), undocmd.ConflictError(&p.plan, "-f"))
-	}
-	if err == nil {
-		format, err = undocmd.ReadFormat(ctx, p.Client)
 	}
 	if err == nil && len(p.plan.Changes) > 0 {
 		w, err = cmd.NewWriter(ctx, p.mark, p.target)
@@ -254,14 +250,13 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if err := disks.AwaitSaved(calls); err != nil { // with -durable, fail early if there are no journals
 		return nothingWritten(err)
 	}
-	isOneTxn := fitsOneTxn(p.pendingFiles(), format)
-	if isOneTxn {
-		p.writeAtOnce(calls, w, format)
+	if fitsOneTxn(p.pendingFiles()) {
+		p.writeAtOnce(calls, w)
 	} else {
 		p.Report("this is not one transaction: clients see the files arrive one by one")
 		p.writeEach(ctx, w)
 	}
-	p.reportUndo(ctx, cmd, w, isOneTxn)
+	p.reportUndo(ctx, cmd, w)
 
 	notDurable := disks.AwaitSaved(calls)
 	if errors.Is(notDurable, subcmd.ErrMayBeLost) {
@@ -272,18 +267,14 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 
 // reportUndo prints the command that undoes the writes, if any may have happened. It ignores the
 // outcomes for files of sessions, because undo skips those files.
-func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putfiles.Writer, isOneTxn bool) {
+func (p *bulkWrite) reportUndo(ctx context.Context, cmd *undocmd.Command, w putfiles.Writer) {
 	written, mayHaveWritten := int64(0), p.lostAnswer
 	for _, f := range p.files {
 		if !hasSession(f) && (f.Outcome == putfiles.Written || f.Outcome == putfiles.Unknown) {
 			written, mayHaveWritten = max(written, f.Rev), true
 		}
 	}
-	switch {
-	case !mayHaveWritten:
-	case w.Mark.Kind == 0 && !isOneTxn: // the cluster does not record which writes form one command
-		p.Report("to take this back: doozer undo -r %d %s", w.Begun, p.dir)
-	default:
+	if mayHaveWritten {
 		cmd.ReportUndo(ctx, w.Mark, w.Begun, written, p.dir)
 	}
 }
@@ -380,12 +371,31 @@ func (p *bulkWrite) pendingFiles() []*plannedFile {
 	return slices.DeleteFunc(slices.Clone(p.files), func(f *plannedFile) bool { return f.Outcome != putfiles.NotTried })
 }
 
+// fitsOneTxn reports whether one transaction can write all of files.
+func fitsOneTxn(files []*plannedFile) bool {
+	size, names, steps, paths := 0, 0, 0, 0
+	for _, f := range files {
+		size += len(f.Value)
+		names += strings.Count(f.Path, "/")
+		paths += len(f.Path)
+		steps++
+		// Allow two more steps: one for the file's entry in ctl.Links, and one to check its session.
+		if f.Session != "" || f.Lifetime > 0 || f.Expires {
+			size += len(f.Session) + len("for 8784h0m0s")
+			names += strings.Count(ctl.Links+f.Path+ctl.Sessions+"/", "/")
+			paths += len(ctl.Links + f.Path + ctl.Sessions + f.Session)
+			steps += 2
+		}
+	}
+	return undo.Size{Steps: steps, Values: size, Names: names, Paths: paths}.Within(undo.Limits())
+}
+
 // writeAtOnce writes all files in one transaction, so either all are written or none.
-func (p *bulkWrite) writeAtOnce(ctx context.Context, w putfiles.Writer, format int) {
+func (p *bulkWrite) writeAtOnce(ctx context.Context, w putfiles.Writer) {
 	m := w.ForPart(true, true).Mark
 	failed := putfiles.Result{Outcome: putfiles.Failed} // becomes Unknown once an attempt may have succeeded
 	for i := 0; i < subcmd.Attempts && len(p.pendingFiles()) > 0; i++ {
-		rev, err := commitFiles(ctx, p.Client, m, p.pendingFiles(), p.filesToCheck(format))
+		rev, err := commitFiles(ctx, p.Client, m, p.pendingFiles(), p.filesToCheck())
 		unsure, mismatch := failed.Outcome == putfiles.Unknown, errors.Is(err, client.ErrRevMismatch)
 		if !unsure {
 			failed.Err = err
@@ -424,13 +434,13 @@ func (p *bulkWrite) dropsOrphans(ctx context.Context) bool {
 // filesToCheck returns the files that already have the right value, so that the transaction can check
 // their revisions. It returns nil if the checks do not fit. Without the checks, two concurrent imports
 // could leave a mixture of their sources.
-func (p *bulkWrite) filesToCheck(format int) (same []*plannedFile) {
+func (p *bulkWrite) filesToCheck() (same []*plannedFile) {
 	for _, f := range p.files {
 		if f.Outcome == putfiles.Already && !p.skip {
 			same = append(same, &plannedFile{File: putfiles.File{Path: f.Path, Known: f.Known}})
 		}
 	}
-	if !fitsOneTxn(append(p.pendingFiles(), same...), format) {
+	if !fitsOneTxn(append(p.pendingFiles(), same...)) {
 		return nil
 	}
 	return same
@@ -498,3 +508,7 @@ func dirsAbove(path string) iter.Seq[string] {
 		}
 	}
 }
+
+// mayBeOldLock reports whether a file can be the lock of a client from 2011. Such a file has no entry in
+// ctl.Links, and belongs to the session that its value names.
+func mayBeOldLock(path string) bool { return strings.HasPrefix(path, store.OldLockDir+"/") }

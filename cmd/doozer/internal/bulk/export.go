@@ -65,7 +65,9 @@ func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, m
 	}
 
 	folder := to != "-" && !isLines(to)
-	if folder || exportOmitsSessionFiles(from) { // a local directory cannot record a file's session
+	// A local directory cannot record a file's session. An export of the root is for another cluster, where
+	// these sessions do not exist.
+	if folder || from == "/" {
 		all := len(t.files)
 		maps.DeleteFunc(t.files, func(_ string, f undo.File) bool { return f.Session != "" })
 		if n := all - len(t.files); n > 0 {

@@ -36,7 +36,7 @@ func TestImportRaced(t *testing.T) {
 	} {
 		for j, put := range []func(p *bulkWrite){
 			func(p *bulkWrite) { p.writeEach(ctx, putfiles.Writer{Client: c}) },
-			func(p *bulkWrite) { p.writeAtOnce(ctx, putfiles.Writer{}, 0) },
+			func(p *bulkWrite) { p.writeAtOnce(ctx, putfiles.Writer{}) },
 		} {
 			p := bulkWrite{Invocation: &subcmd.Invocation{Client: c, Force: want.force}, skip: want.skip}
 			path := fmt.Sprintf("/%d/%d", i, j)
@@ -68,7 +68,7 @@ func TestImportChecksUnchangedFiles(t *testing.T) {
 	assert.Equal(t, nil, p.compareWithTree(ctx))
 	_, err = c.Set(ctx, "/same", client.Clobber, []byte("theirs"))
 	assert.Equal(t, nil, err)
-	p.writeAtOnce(ctx, putfiles.Writer{}, 0)
+	p.writeAtOnce(ctx, putfiles.Writer{})
 	value, _, err := c.Get(ctx, "/same")
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "", string(value))

@@ -67,7 +67,6 @@ type drain struct {
 	targets  drainTargets
 	ttl      time.Duration
 	reason   string
-	hasNotes bool // from allowsNotes
 	isDryRun bool
 	files    []string // the paths of all instances to drain
 
@@ -88,9 +87,6 @@ func (d *drain) run(ctx context.Context, inv *subcmd.Invocation, args []string) 
 		return err
 	}
 	d.files, d.reason = files, inv.Reason()
-	if d.hasNotes, err = allowsNotes(ctx, inv); err != nil {
-		return err
-	}
 	d.plans = make(markPlans)
 	var refused []error
 	for _, file := range d.targets.plainFiles {
@@ -115,7 +111,7 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 			return nil, err
 		}
 		added := services.NewDrain(d.targets.host, d.targets.aliases[file], d.reason, d.ttl)
-		if err := d.plans.add(file, all.At(file).Drains().Add(added), d.hasNotes); err != nil {
+		if err := d.plans.add(file, all.At(file).Drains().Add(added)); err != nil {
 			return nil, err
 		}
 	}

@@ -43,8 +43,8 @@ type markPlan struct {
 // markPlans maps the path of each instance to its latest plan.
 type markPlans map[string]markPlan
 
-func (all markPlans) add(file string, change services.DrainChange, hasNotes bool) error {
-	mark, err := change.Mark(hasNotes)
+func (all markPlans) add(file string, change services.DrainChange) error {
+	mark, err := change.Mark()
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
@@ -68,17 +68,6 @@ func (p markPlan) addSteps(r *services.Record, txn *client.Txn) {
 	}
 }
 
-// allowsNotes reports whether new marks get a note. They get none if the cluster has format 0, because a
-// note would raise that format for good, or be refused by an old node.
-func allowsNotes(ctx context.Context, inv *subcmd.Invocation) (bool, error) {
-	text, _, err := inv.Client.Get(ctx, ctl.Format)
-	if err != nil && !errors.Is(err, client.ErrPermission) {
-		return false, err
-	}
-	format, _ := ctl.FormatNumbers(string(text))
-	return format > 0, nil
-}
-
 // These constants limit the instances that change atomically in one transaction. The rest follow in
 // further transactions.
 const (
@@ -95,7 +84,7 @@ const (
 )
 
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
-	"its server has not reacted. It may be stalled, or use a library, doozer or node of release 1.6.0 or older. Or the file may not be a registration")}
+	"its server has not reacted. It may be stalled, or the file may not be a registration")}
 
 // changeMarks drains or undrains service instances, waits for their servers to react, and prints each
 // result. The first failure determines the exit status. The parameter refused holds the errors of

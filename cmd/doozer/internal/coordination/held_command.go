@@ -209,12 +209,8 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 // killed before the next holder starts. It returns an error if the lock is already lost.
 func (h *heldCommand) delayExpiry(ctx context.Context, l *client.Lock) error {
 	err := h.session.DelayExpiry(ctx, h.inv.Runner.Grace)
-	switch {
-	case l.Err() != nil:
+	if l.Err() != nil {
 		return subcmd.ExitError{Status: subcmd.ExitLost, Err: l.Err()}
-	case errors.Is(err, client.ErrNoLockDelay):
-		h.inv.Warn("%s: doozer help doc/sessions.md#lock-delay", client.ErrNoLockDelay)
-		return nil
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package coordination
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -28,10 +27,6 @@ func servicePath(arg string) (string, error) {
 	return arg, validate.Path(arg, false)
 }
 
-// errMarksHidden means that the user may not read drain marks. readInstances still returns the
-// instances, without their marks.
-var errMarksHidden = errors.New("the node is of an older release, where only administrators see and set drain marks")
-
 // readInstances returns the instances whose paths match one of some globs, as of one revision.
 func readInstances(ctx context.Context, inv *subcmd.Invocation, globs ...string) (services.Records, error) {
 	_, at, err := inv.PinRevision(ctx)
@@ -42,11 +37,7 @@ func readInstances(ctx context.Context, inv *subcmd.Invocation, globs ...string)
 	all := make(services.Records)
 	for _, dir := range services.RecordDirs() {
 		for _, glob := range globs {
-			err := readLinkedFiles(ctx, inv, all, dir, glob, at)
-			if dir == ctl.Drained && errors.Is(err, client.ErrPermission) {
-				return all, errMarksHidden
-			}
-			if err != nil {
+			if err := readLinkedFiles(ctx, inv, all, dir, glob, at); err != nil {
 				return nil, err
 			}
 		}

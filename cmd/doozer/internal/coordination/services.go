@@ -74,14 +74,11 @@ func (l *instanceList) run(ctx context.Context, inv *subcmd.Invocation, args []s
 		return l.listGone(ctx, inv, at, len(args) > 0)
 	}
 	all, err := readInstances(ctx, inv, at+"/**")
-	isSingle := len(args) > 0 && len(all) == 0 &&
-		(err == nil || errors.Is(err, errMarksHidden) || errors.Is(err, client.ErrPermission))
+	isSingle := len(args) > 0 && len(all) == 0 && (err == nil || errors.Is(err, client.ErrPermission))
 	if isSingle {
 		all, err = readSingleInstance(ctx, inv, at)
 	}
-	if errors.Is(err, errMarksHidden) {
-		inv.Report("%v", err)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 

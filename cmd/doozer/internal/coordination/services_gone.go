@@ -2,7 +2,6 @@ package coordination
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,10 +20,7 @@ func (l *instanceList) listGone(ctx context.Context, inv *subcmd.Invocation, at 
 	nodes := inv.OpenHistory()
 	defer nodes.Close()
 	list, err := nodes.Gone(ctx, at, proto.GoneFilter{Tags: l.tags})
-	switch {
-	case errors.Is(err, client.ErrUnknownVerb), err == nil && list == nil:
-		return errors.New("the node is of an older release, which does not support -gone: upgrade it, or ask another node")
-	case err != nil:
+	if err != nil {
 		return err
 	}
 

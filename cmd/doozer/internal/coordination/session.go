@@ -135,21 +135,11 @@ type owners struct {
 	*subcmd.SessionSet
 	links map[string]string // from the path of a file to its session
 	files []string          // the keys of links, in the order of a walk
-
-	leases map[string]time.Duration // non-default leases, by the path of the session's file
 }
 
-// describe returns the label and deadline of the named session, which must exist. Clients of release
-// 1.2.0 write a deadline without their lock-delay, so describe corrects the deadline from the session's
-// own lease, which includes that delay.
+// describe returns the label and deadline of the named session, which must exist.
 func (o *owners) describe(name string) ctl.Session {
-	f := o.Known[name]
-	s := ctl.ParseSession(string(f.Value))
-	renewed, _ := f.Origin()
-	if lease, has := o.leases[f.Path]; has && renewed.Add(lease).After(s.Deadline) {
-		s.Deadline = renewed.Add(lease)
-	}
-	return s
+	return ctl.ParseSession(string(o.Known[name].Value))
 }
 
 // readOwners reads all sessions, and the entries in ctl.Links that assign files to them. A restricted
@@ -168,15 +158,12 @@ func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 		return nil, err
 	}
 
-	o := &owners{SessionSet: sessions, links: make(map[string]string), leases: make(map[string]time.Duration)}
+	o := &owners{SessionSet: sessions, links: make(map[string]string)}
 	for f, err := range inv.Client.Walk(ctx, ctl.Links+"/**", at...) {
 		if err != nil {
 			return nil, err
 		}
 		path, session := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
-		if lease, ok := ctl.ParseLifetime(string(f.Value)); ok && ctl.Contains(path) {
-			o.leases[path] = lease
-		}
 		lives, err := sessions.Has(ctx, session)
 		if err != nil {
 			return nil, err

@@ -71,7 +71,7 @@ func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []s
 	}
 	for _, file := range files {
 		// Only a mark with a note has a drain that can remain, so the cluster allows notes.
-		if err := u.plans.add(file, all.At(file).Drains().End(u.targets.host), true); err != nil {
+		if err := u.plans.add(file, all.At(file).Drains().End(u.targets.host)); err != nil {
 			return nil, err
 		}
 		if all[file] != nil || u.targets.host != "" { // a drain that -host has found may have expired since

@@ -113,13 +113,13 @@ func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) erro
 	return err
 }
 
-// printFileStat prints a file as JSON. If the node has an older release, or the file has just been
-// deleted, it prints only the revision and the length that the caller has read.
+// printFileStat prints a file as JSON. If the file has just been deleted, it prints only the revision
+// and the length that the caller has read.
 func printFileStat(
 	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, length int, l served.Lifetime,
 ) error {
 	e := entry{Path: path, Rev: &rev, Len: &length, LifetimeJSON: l.ToJSON()}
-	f, err := getFileIfSupported(ctx, inv, path)
+	f, _, err := inv.Client.GetFile(ctx, path, inv.ReadOptions()...)
 	if err != nil {
 		return err
 	}

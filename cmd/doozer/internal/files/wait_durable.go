@@ -96,11 +96,7 @@ func readHistory(ctx context.Context, inv *subcmd.Invocation) (now int64, h line
 			return now, h, err
 		}
 		h, err = lineage.ReadHistory(lineage.HistoryFiles, func(path string) ([]byte, int64, error) {
-			value, rev, err := inv.Client.Get(ctx, path, client.At(now))
-			if errors.Is(err, client.ErrPermission) { // older releases hide some of these files from users
-				return nil, 0, nil
-			}
-			return value, rev, err
+			return inv.Client.Get(ctx, path, client.At(now))
 		})
 		if !errors.Is(err, client.ErrOtherCluster) {
 			return now, h, err

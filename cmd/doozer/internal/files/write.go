@@ -266,9 +266,6 @@ func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*
 	}
 
 	all, err := inv.Client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
-	if tooOld := needsNewerRelease("deldir "+dir, err); tooOld != nil {
-		return nil, tooOld
-	}
 	return all, subcmd.NameRequest("deldir "+dir, err)
 }
 

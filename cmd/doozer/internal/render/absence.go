@@ -50,7 +50,6 @@ func (l *Files) explainAbsences(ctx context.Context, search SearchFunc, globs []
 			switch {
 			case len(group) > 1 && isPartial:
 				groups = append(groups, splitBySubdir(group)...)
-			case errors.Is(err, client.ErrUnknownVerb): // a node too old for Search has no users, so it hides nothing
 			case err != nil:
 				for _, glob := range group {
 					reasons[glob] = err

@@ -45,11 +45,10 @@ func (inv *Invocation) readAt(ctx context.Context, read func() error) error {
 }
 
 // CountAgeFromCluster parses text again relative to the cluster's clock, so that an age such as "2h"
-// does not depend on this machine's clock. It returns local if the node reports no time, as in older
-// releases.
+// does not depend on this machine's clock. It returns local if the node does not answer.
 func (inv *Invocation) CountAgeFromCluster(ctx context.Context, text string, local time.Time) time.Time {
 	st, err := inv.Client.Status(ctx)
-	if err != nil || st.Time.IsZero() { // if the error persists, the next request reports it
+	if err != nil { // if the error persists, the next request reports it
 		return local
 	}
 	if at, err := cli.ParsePast(text, st.Time); err == nil {

@@ -67,6 +67,7 @@ func (n *Node) Propose(ps []api.Proposal) {
 				p.To.Flush()
 				continue
 			}
+			n.RaiseFormatFor(p.Mutation)
 			if n.Rival.Load() {
 				m, _ := store.EncodeSet("/rival", []byte("theirs"), store.Clobber)
 				n.Append(m)

@@ -53,6 +53,7 @@ func (n *Node) propose(p *api.Proposal) (int64, error) {
 	case every(n.Faults.Refuse, n.writes):
 		return 0, api.ErrReadonly
 	}
+	n.RaiseFormatFor(p.Mutation)
 	rev, err := n.Commit(p)
 	if every(n.Faults.Hide, n.writes) {
 		return 0, api.ErrOutcomeUnknown

@@ -3,10 +3,8 @@ package client
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -29,10 +27,9 @@ type URI struct {
 //
 //	doozer:?ca=<address>&ca=<address>&cn=<name>&sk=<secret>&un=<name>&tlsca=<file>&tlscert=<file>&tlskey=<file>
 //
-// The parameters are encoded as in an HTTP query. The default port is 8046. Unknown parameters are
-// ignored, unless one looks like a misspelling of those above: that is an error, because the secret
-// or TLS would be missing. If there is only the name of a cluster (cn), the error is [ErrNoBoot]:
-// see [Config.ParseURI].
+// The parameters are encoded as in an HTTP query. The default port is 8046. An unknown parameter is an
+// error, because after a misspelling the secret or TLS would be missing. If there is only the name of a
+// cluster (cn), the error is [ErrNoBoot]: see [Config.ParseURI].
 func ParseURI(s string) (*URI, error) { return Config{}.ParseURI(s) }
 
 // ParseURI is like the function [ParseURI], but accepts a URI with only the name of a cluster if
@@ -116,62 +113,17 @@ func withPort(addr string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// checkOptions returns an error for a misspelled parameter of a doozer: URI. Ignoring it could mean
-// to send a secret without TLS, or to another node.
+// checkOptions returns an error for an unknown parameter of a doozer: URI. Ignoring a misspelt one could
+// mean to send a secret without TLS, or to another node. The error does not quote the name, which may be
+// the part of a secret after an &.
 func checkOptions(params url.Values) error {
-	known := []string{"ca", "cn", "sk", "un", "tlsca", "tlscert", "tlskey"}
-	for _, name := range slices.Sorted(maps.Keys(params)) {
-		if slices.Contains(known, name) {
-			continue
-		}
-		if meant := meantOption(name, known); meant != "" {
-			return fmt.Errorf("an option is misspelt: is it %s=?", meant)
+	for name := range params {
+		switch name {
+		case "ca", "cn", "sk", "un", "tlsca", "tlscert", "tlskey":
+		case "dn": // the display name in URIs of 2011, which is only for people
+		default:
+			return errors.New("it has an option other than ca, cn, sk, un, tlsca, tlscert and tlskey; write & in a value as %26")
 		}
 	}
 	return nil
-}
-
-// meantOption returns the parameter that a name is probably a misspelling of, or "".
-func meantOption(name string, known []string) string {
-	name = strings.NewReplacer("_", "", "-", "", " ", "", "\ufeff", "").Replace(strings.ToLower(name))
-	for _, option := range known {
-		if len(option) == 2 && nearShort(name, option) || len(option) > 2 && oneEdit(name, option) {
-			return option
-		}
-	}
-
-	if name == "key" {
-		return "tlskey"
-	}
-
-	// These are the words of other programs for secrets and TLS files. The first match counts.
-	for _, word := range []struct{ part, option string }{
-		{"secret", "sk"}, {"passw", "sk"},
-		{"cacert", "tlsca"}, {"rootcert", "tlsca"}, {"cafile", "tlsca"}, {"cert", "tlscert"},
-		{"tlskey", "tlskey"}, {"sslkey", "tlskey"}, {"keyfile", "tlskey"}, {"tls", "tlsca"}, {"ssl", "tlsca"},
-	} {
-		if strings.Contains(name, word.part) {
-			return word.option
-		}
-	}
-	return ""
-}
-
-// nearShort compares a name with a parameter of two letters. Too many words differ from those in
-// one letter, so it accepts only swapped or repeated letters, a plural, or a number, as in cas or
-// ca2.
-func nearShort(name, option string) bool {
-	once := string(slices.Compact([]byte(strings.TrimRight(name, "s0123456789"))))
-	return once == option || name == option[1:]+option[:1]
-}
-
-// oneEdit reports whether a and b are equal except for one letter, or for two that are swapped.
-func oneEdit(a, b string) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && b == a[1:]+a[:1]
 }

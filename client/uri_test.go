@@ -22,7 +22,7 @@ func TestParseURI(t *testing.T) {
 		{"[::1]:99", &URI{Addrs: []string{"[::1]:99"}}},
 		{"a,b:99,[::1]", &URI{Addrs: []string{"a:8046", "b:99", "[::1]:8046"}}},
 		{"doozer:?ca=a&ca=b:99", &URI{Addrs: []string{"a:8046", "b:99"}}},
-		{"doozer:?cn=c&ca=a&sk=s%26t&un=u&new=1", &URI{[]string{"a:8046"}, "c", "s&t", "u", nil}},
+		{"doozer:?cn=c&ca=a&sk=s%26t&un=u&dn=Shop&", &URI{[]string{"a:8046"}, "c", "s&t", "u", nil}},
 		{
 			"doozer:?ca=a&tlsca=x&tlscert=y&tlskey=z",
 			&URI{Addrs: []string{"a:8046"}, TLS: &Files{CA: "x", Cert: "y", Key: "z"}},
@@ -101,45 +101,12 @@ func TestAddressErrorsKeepTheSecret(t *testing.T) {
 	assert.T(t, !strings.Contains(err.Error(), "hunter2"), err)
 }
 
-// Each misspelling would send a secret without TLS, or not at all.
-func TestMisspeltOptions(t *testing.T) {
-	for name, want := range map[string]string{
-		"tls_ca":       "tlsca=",
-		"TLSCA":        "tlsca=",
-		"tlsac":        "tlsca=",
-		"tlscaa":       "tlsca=",
-		"tls":          "tlsca=",
-		"cafile":       "tlsca=",
-		"tlscrt":       "tlscert=",
-		"tls-cert":     "tlscert=",
-		"tlskeys":      "tlskey=",
-		"key":          "tlskey=",
-		"cas":          "ca=",
-		"CA":           "ca=",
-		"ca2":          "ca=",
-		"ac":           "ca=",
-		"ks":           "sk=",
-		"secret":       "sk=",
-		"cnn":          "cn=",
-		"tlscert_file": "tlscert=",
-		"tls-key-path": "tlskey=",
-		"ca_cert":      "tlsca=",
-		"sslrootcert":  "tlsca=",
-		"ssl_ca":       "tlsca=",
-		"tlsCaFile":    "tlsca=",
-		"rwsecret":     "sk=",
-		"secret_key":   "sk=",
-		"password":     "sk=",
-		"key_file":     "tlskey=",
-	} {
-		_, err := ParseURI("doozer:?ca=10.0.0.1&sk=GEHEIM&" + name + "=x")
-		if err == nil || !strings.Contains(err.Error(), "is it "+want) || strings.Contains(err.Error(), "GEHEIM") {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	for _, name := range []string{"comment", "db", "us", "id", "x", "zone", "run", "user", "2", "keyspace"} {
-		if _, err := ParseURI("doozer:?ca=10.0.0.1&" + name + "=x"); err != nil {
-			t.Errorf("%s: %v", name, err)
+// A misspelling would send a secret without TLS, or not at all. The name can be a part of the secret.
+func TestUnknownOptions(t *testing.T) {
+	for _, option := range []string{"tls_ca=x", "TLSCA=x", "CA=x", "password=GEHEIM", "zone=x", "GEHEIM", "=x"} {
+		_, err := ParseURI("doozer:?ca=10.0.0.1&sk=GEHEIM&" + option)
+		if err == nil || !strings.Contains(err.Error(), "an option other than") || strings.Contains(err.Error(), "GEHEIM") {
+			t.Errorf("%s: %v", option, err)
 		}
 	}
 }

@@ -2,7 +2,12 @@ package editcheck
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/tailscale/hujson"
 
 	"github.com/ha/doozer/internal/text/strictjson"
 )
@@ -76,76 +81,94 @@ func unquote(quoted []byte) string {
 // dialect is a set of extensions to JSON, which programs such as .NET and tsc accept.
 type dialect struct{ byteOrderMark, comments, trailingCommas bool }
 
-// dialectOf returns the JSON extensions that a text uses.
-func dialectOf(text []byte) dialect {
-	_, used := dialect{true, true, true}.standardize(text)
-	return used
+// dialectOf returns the JSON extensions that a text uses. For an invalid text it returns those that
+// precede the first error of a standard parser.
+func dialectOf(text []byte) (d dialect) {
+	text, d.byteOrderMark = bytes.CutPrefix(text, []byte(byteOrderMark))
+	wrong, isWrong := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if !isWrong {
+		return d
+	}
+	standard, commas, problem := standardize(text)
+	if problem != nil {
+		d.comments = wrong.Offset > 0 && text[wrong.Offset-1] == '/'
+		return d
+	}
+	d.comments = bytes.Count(standard, []byte("/")) < bytes.Count(text, []byte("/"))
+	d.trailingCommas = len(commas) > 0
+	return d
 }
 
 // parse returns the syntax error of a JSON text, or else its repeated keys. It accepts the extensions in
 // d.
 func (d dialect) parse(text []byte) ([]repetition, *Problem) {
-	standard, _ := d.standardize(text)
+	if d.byteOrderMark {
+		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+	}
+	if !d.comments && !d.trailingCommas || json.Valid(text) || bytes.HasPrefix(text, []byte(byteOrderMark)) {
+		return parseJSON(text)
+	}
+	standard, commas, problem := standardize(text)
+	if problem != nil {
+		return nil, problem
+	}
+
+	// Keep the extension that d lacks, so that parseJSON reports it.
+	if !d.comments {
+		standard = bytes.Clone(text)
+	}
+	for _, at := range commas {
+		if standard[at] = ','; d.trailingCommas {
+			standard[at] = ' '
+		}
+	}
 	return parseJSON(standard)
 }
 
-// standardize returns a copy of text without the JSON extensions that d allows, and reports which of
-// them it found. Line numbers do not change.
-func (d dialect) standardize(text []byte) (_ []byte, used dialect) {
-	if d.byteOrderMark {
-		text, used.byteOrderMark = bytes.CutPrefix(text, []byte(byteOrderMark))
-	}
-	text = bytes.Clone(text)
+// The limits of a text with comments or trailing commas. Beyond them it counts as invalid. The parser
+// builds a tree, and calls itself for each level without a limit, so a value of 2 MiB could overflow the
+// stack of a node.
+const (
+	maxBrackets = 10_000
+	maxCommas   = 100_000
+)
 
-	comma := -1      // the offset of the last token, if that is a comma after a value
-	isValue := false // whether the last token ends a value
-	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
-		case c == ' ', c == '\t', c == '\r', c == '\n':
-			continue
-		case c == '/' && d.comments:
-			if n := blankComment(text[i:]); n > 0 {
-				used.comments, i = true, i+n-1
-				continue
-			}
-			if bytes.HasPrefix(text[i:], []byte("/*")) { // an unterminated comment
-				return text, used
-			}
-		case c == '"':
-			i = endOfString(text, i) - 1
-		case c == ',' && isValue:
-			comma, isValue = i, false
-			continue
-		case (c == '}' || c == ']') && comma >= 0 && d.trailingCommas:
-			used.trailingCommas, text[comma] = true, ' '
-		}
-		comma, isValue = -1, text[i] != '{' && text[i] != '['
+// standardize returns a copy of text with blanks in place of its comments and trailing commas, and the
+// offsets of these commas.
+func standardize(text []byte) (standard []byte, commas []int, _ *Problem) {
+	count := func(c string) int { return bytes.Count(text, []byte(c)) }
+	if count("{")+count("[") > maxBrackets || count(",") > maxCommas {
+		return nil, nil, &Problem{InvalidJSON, 0, "it is too large to have comments or trailing commas"}
 	}
-	return text, used
-}
+	tree, err := hujson.Parse(append(bytes.Clone(text), '\n')) // a comment in the last line needs its end
+	if err != nil {
+		line := 0
+		_, _ = fmt.Sscanf(err.Error(), "hujson: line %d,", &line) // only the message has it; 0 means unknown
+		last := 1 + bytes.Count(bytes.TrimRight(text, jsonSpace), []byte("\n"))
+		return nil, nil, &Problem{InvalidJSON, min(line, last), cmp.Or(errors.Unwrap(err), err).Error()}
+	}
 
-// blankComment overwrites the comment at the start of a text with spaces, except for its line
-// feeds. It returns the comment's length, or 0.
-func blankComment(text []byte) (n int) {
-	if bytes.HasPrefix(text, []byte("//")) {
-		line, _, _ := bytes.Cut(text, []byte("\n"))
-		n = len(line)
-	} else if rest, ok := bytes.CutPrefix(text, []byte("/*")); ok {
-		if _, after, isClosed := bytes.Cut(rest, []byte("*/")); isClosed {
-			n = len(text) - len(after)
+	for v := range tree.All() {
+		var last hujson.Value
+		if array, ok := v.Value.(*hujson.Array); ok && len(array.Elements) > 0 {
+			last = array.Elements[len(array.Elements)-1]
+		} else if object, ok := v.Value.(*hujson.Object); ok && len(object.Members) > 0 {
+			last = object.Members[len(object.Members)-1].Value
+		}
+		if last.AfterExtra != nil { // this is how hujson records a trailing comma
+			commas = append(commas, last.EndOffset+len(last.AfterExtra))
 		}
 	}
-	for i, c := range text[:n] {
-		if c != '\n' {
-			text[i] = ' '
-		}
-	}
-	return n
+	tree.Standardize()
+	return tree.Pack()[:len(text)], commas, nil
 }
 
 // looksLikeJSON reports whether a text is an object or an array, in any dialect. Other values say
 // nothing about a file's format: any number is JSON.
 func looksLikeJSON(text []byte) bool {
-	standard, _ := dialect{true, true, true}.standardize(text)
-	return bytes.IndexAny(bytes.TrimSpace(standard), "{[") == 0 && json.Valid(standard)
+	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+	if !json.Valid(text) {
+		text, _, _ = standardize(text) // nil for an invalid text
+	}
+	return bytes.IndexAny(bytes.TrimSpace(text), "{[") == 0
 }

@@ -1,103 +1,57 @@
 package textfile
 
 import (
-	"bufio"
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"io"
-	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
 
+	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
-// ErrEncoding is the error for a text that is neither in UTF-8, nor in UTF-16 with a byte order
-// mark.
-var ErrEncoding = errors.New("the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8")
+// errEncoding is the error for a text that is neither in UTF-8, nor in UTF-16 with a byte order mark.
+var errEncoding = errors.New("the text is in UTF-16 or UTF-32 and cannot be read: save it as UTF-8")
 
 // NewReader returns a reader of the same text in UTF-8, without a byte order mark. It recognises
-// UTF-16 by its mark. Text without a mark passes unchanged, whatever its bytes are, unless it looks
-// like UTF-16.
-func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReaderSize(r, 64<<10)} }
-
-// reader detects the encoding at the first Read.
-type reader struct {
-	in   *bufio.Reader
-	text io.Reader // nil until the encoding is known
+// UTF-16 by its mark. Text without a mark passes unchanged, unless it begins with a zero byte, or has
+// one after its first byte.
+func NewReader(r io.Reader) io.Reader {
+	return fullReader{transform.NewReader(r, &strict{Transformer: unicode.BOMOverride(transform.Nop)})}
 }
 
-func (r *reader) Read(p []byte) (n int, err error) {
-	if r.text == nil {
-		if r.text, err = decodeText(r.in); err != nil {
-			return 0, err
-		}
-	}
-	return r.text.Read(p)
-}
-
-// decodeText returns a reader that converts in from its encoding.
-func decodeText(in *bufio.Reader) (io.Reader, error) {
-	head, err := in.Peek(4)
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-
-	is := func(mark string) bool { return strings.HasPrefix(string(head), mark) }
-	switch {
-	case is("\xff\xfe\x00\x00"), is("\x00\x00\xfe\xff"): // UTF-32
-		return nil, ErrEncoding
-	case is("\xef\xbb\xbf"):
-		_, err = in.Discard(3)
-		return in, err
-	case is("\xff\xfe"):
-		_, err = in.Discard(2)
-		return transform.NewReader(in, fromUTF16{order: binary.LittleEndian}), err
-	case is("\xfe\xff"):
-		_, err = in.Discard(2)
-		return transform.NewReader(in, fromUTF16{order: binary.BigEndian}), err
-	case len(head) == 4 && (head[0] == 0) != (head[1] == 0) && (head[0] == 0) == (head[2] == 0) &&
-		(head[1] == 0) == (head[3] == 0):
-		return nil, ErrEncoding // this looks like two Latin letters in UTF-16 without a mark
-	}
-	return in, nil
-}
-
-// fromUTF16 converts UTF-16 to UTF-8. An unpaired surrogate or a truncated character causes ErrEncoding.
-// The decoder of x/text would silently replace it.
-type fromUTF16 struct {
-	transform.NopResetter
-	order binary.ByteOrder
+// strict returns errEncoding where its decoder would yield a wrong text.
+type strict struct {
+	transform.Transformer
+	written int // the length of the text so far
 }
 
 // Transform implements transform.Transformer.
-func (t fromUTF16) Transform(to, from []byte, atEOF bool) (written, read int, err error) {
-	for read < len(from) {
-		char, size := t.firstChar(from[read:])
-		switch {
-		case size == 0 && !atEOF:
-			return written, read, transform.ErrShortSrc
-		case size != 2 && char == utf8.RuneError:
-			return written, read, ErrEncoding
-		case len(to)-written < utf8.UTFMax:
-			return written, read, transform.ErrShortDst
-		}
-		written, read = written+utf8.EncodeRune(to[written:], char), read+size
+func (s *strict) Transform(to, from []byte, atEOF bool) (written, read int, err error) {
+	written, read, err = s.Transformer.Transform(to, from, atEOF)
+	head := to[:min(written, max(0, 2-s.written))] // UTF-32, and UTF-16 without a mark, leave a zero here
+	s.written += written
+
+	// The decoder puts U+FFFD in place of a broken character. The input can have that character, too.
+	given := 0
+	for _, encoded := range []string{"\ufffd", "\xfd\xff", "\xff\xfd"} {
+		given += bytes.Count(from[:read], []byte(encoded))
 	}
-	return written, read, nil
+	if bytes.IndexByte(head, 0) >= 0 || bytes.Count(to[:written], []byte("\ufffd")) > given {
+		return 0, 0, errEncoding
+	}
+	return written, read, err
 }
 
-// firstChar returns the first character of a text, and its size: 2 or 4 bytes. If the text ends within
-// it, the size is 0. Then the character is utf8.RuneError, as it is for an invalid surrogate pair.
-func (t fromUTF16) firstChar(text []byte) (char rune, size int) {
-	if len(text) < 2 {
-		return utf8.RuneError, 0
+// fullReader fills each buffer. A transform.Reader returns 4 KiB at a time, and a bufio.Scanner searches
+// its whole line again after each read, which would take seconds for a line of some MiB.
+type fullReader struct{ io.Reader }
+
+// Read implements io.Reader.
+func (r fullReader) Read(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var more int
+		more, err = r.Reader.Read(p[n:])
+		n += more
 	}
-	if char = rune(t.order.Uint16(text)); !utf16.IsSurrogate(char) {
-		return char, 2
-	}
-	if len(text) < 4 {
-		return utf8.RuneError, 0
-	}
-	return utf16.DecodeRune(char, rune(t.order.Uint16(text[2:]))), 4
+	return n, err
 }

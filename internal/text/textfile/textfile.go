@@ -4,7 +4,6 @@
 package textfile
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -52,9 +51,7 @@ func readWithin(path string, wait time.Duration) (string, error) {
 	if isPipe {
 		_ = f.SetReadDeadline(time.Now().Add(wait)) // fails only for pipes without deadlines
 	}
-	// Avoid NewReader's large buffer: ReadAll does not need it, and clients read their CA file for each
-	// connection.
-	text, err := io.ReadAll(io.LimitReader(&reader{in: bufio.NewReader(f)}, MaxBytes+1))
+	text, err := io.ReadAll(io.LimitReader(NewReader(f), MaxBytes+1))
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "", fmt.Errorf("%s is a pipe that did not end within %v", path, wait)
@@ -140,32 +137,12 @@ func Value(text string) string {
 	return text
 }
 
-// Lines returns the lines of a text, which end with LF, CR LF or CR, without their ends.
+// Lines returns the lines of a text, which end with LF, CR LF or CR, without their ends. These
+// are the line ends of systemd, which reads some of the same files.
 func Lines(text string) []string {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	return strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 }
 
-// SplitLines returns a bufio.SplitFunc, for one Scanner, for lines that end with LF, CR LF or CR. It
-// searches each byte once, also if a long line arrives in many parts.
-func SplitLines() bufio.SplitFunc {
-	searched := 0
-	return func(data []byte, atEOF bool) (advance int, line []byte, err error) {
-		end := len(data)
-		if i := bytes.IndexAny(data[searched:], "\r\n"); i >= 0 {
-			end = searched + i
-		}
-		rest := data[end:]
-		if searched = 0; !atEOF && (len(rest) == 0 || string(rest) == "\r") { // an LF may follow
-			searched = end
-			return 0, nil, nil
-		}
-		switch {
-		case len(data) == 0:
-			return 0, nil, nil
-		case bytes.HasPrefix(rest, []byte("\r\n")):
-			return end + 2, data[:end], nil
-		}
-		return min(end+1, len(data)), data[:end], nil
-	}
-}
+// ErrCROnly is the error of a reader that takes only LF and CR LF as line ends, for a text that has CR.
+var ErrCROnly = errors.New("the lines end with a carriage return alone: save the file with line feeds")

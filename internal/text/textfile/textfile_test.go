@@ -1,7 +1,6 @@
 package textfile
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -17,12 +16,12 @@ import (
 
 // TestEncodings reads the same text in the encodings that editors use, also byte by byte.
 func TestEncodings(t *testing.T) {
-	const want = "clé = 😀\r\n"
+	const want = "clé = 😀\ufffd\r\n"
 	for name, saved := range map[string]string{
 		"UTF-8":                 want,
 		"UTF-8 with a mark":     "\xef\xbb\xbf" + want,
-		"UTF-16, little endian": "\xff\xfec\x00l\x00\xe9\x00 \x00=\x00 \x00\x3d\xd8\x00\xde\r\x00\n\x00",
-		"UTF-16, big endian":    "\xfe\xff\x00c\x00l\x00\xe9\x00 \x00=\x00 \xd8\x3d\xde\x00\x00\r\x00\n",
+		"UTF-16, little endian": "\xff\xfec\x00l\x00\xe9\x00 \x00=\x00 \x00\x3d\xd8\x00\xde\xfd\xff\r\x00\n\x00",
+		"UTF-16, big endian":    "\xfe\xff\x00c\x00l\x00\xe9\x00 \x00=\x00 \xd8\x3d\xde\x00\xff\xfd\x00\r\x00\n",
 	} {
 		for _, in := range []io.Reader{strings.NewReader(saved), iotest.OneByteReader(strings.NewReader(saved))} {
 			got, err := io.ReadAll(NewReader(in))
@@ -34,7 +33,7 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestBytesWithoutAMarkStay(t *testing.T) {
-	for _, text := range []string{"", "a", "\x00", "k\xe9y", "a\x00b", "\xff\xff\xff\xff"} {
+	for _, text := range []string{"", "a", "k\xe9y", "ab\x00c", "\xff\xff\xff\xff", "a\ufffd"} {
 		if got, err := io.ReadAll(NewReader(strings.NewReader(text))); err != nil || string(got) != text {
 			t.Errorf("%q: %q, %v", text, got, err)
 		}
@@ -46,12 +45,15 @@ func TestUnreadableEncodings(t *testing.T) {
 		"a\x00b\x00",
 		"\x00a\x00b",
 		"\xff\xfe\x00\x00a\x00\x00\x00",
+		"\x00\x00\xfe\xff\x00\x00\x00a",
 		"\xff\xfea",
 		"\xff\xfe\x3d\xd8",
 		"\xff\xfe\x00\xdea\x00",
 	} {
-		if got, err := io.ReadAll(NewReader(strings.NewReader(text))); !errors.Is(err, ErrEncoding) {
-			t.Errorf("%q: %q, %v", text, got, err)
+		for _, in := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
+			if got, err := io.ReadAll(NewReader(in)); !errors.Is(err, errEncoding) {
+				t.Errorf("%q: %q, %v", text, got, err)
+			}
 		}
 	}
 }
@@ -67,7 +69,7 @@ func TestWrongFiles(t *testing.T) {
 
 	for path, want := range map[string]string{
 		dir: "is a directory", huge: "larger than 16 MiB", pipe: "nothing writes to it",
-		"/dev/zero": "larger than 16 MiB", filepath.Join(dir, "none"): "no such file",
+		"/dev/zero": "cannot be read", filepath.Join(dir, "none"): "no such file",
 	} {
 		if _, err := readWithin(path, 100*time.Millisecond); err == nil || !strings.Contains(err.Error(), want) ||
 			!strings.Contains(err.Error(), path) {
@@ -117,6 +119,24 @@ func TestReadPipe(t *testing.T) {
 	w.Close()
 	if text, err := Read(fmt.Sprint("/dev/fd/", r.Fd())); text != "a secret\n" || err != nil {
 		t.Errorf("%q, %v", text, err)
+	}
+}
+
+// A pipe has no size to check beforehand.
+func TestEndlessPipe(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	go func() {
+		defer w.Close()
+		for err := error(nil); err == nil; {
+			_, err = w.WriteString(strings.Repeat("y\n", 32<<10))
+		}
+	}()
+	if _, err := Read(fmt.Sprint("/dev/fd/", r.Fd())); !strings.Contains(fmt.Sprint(err), "larger than 16 MiB") {
+		t.Error(err)
 	}
 }
 
@@ -170,16 +190,6 @@ func TestLines(t *testing.T) {
 	} {
 		if got := Lines(text); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", text, got, want)
-		}
-		if text == "" {
-			continue
-		}
-		scanner, scanned := bufio.NewScanner(iotest.OneByteReader(strings.NewReader(text))), []string(nil)
-		for scanner.Split(SplitLines()); scanner.Scan(); {
-			scanned = append(scanned, scanner.Text())
-		}
-		if !slices.Equal(scanned, want) {
-			t.Errorf("%q: scanned %q, want %q", text, scanned, want)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		err := errCROnly
+		err := textfile.ErrCROnly
 		if !loneCR.MatchString(line) {
 			err = s.addStep(line)
 		}
@@ -121,8 +121,6 @@ func (s *steps) addLines(in io.ReadCloser) error {
 	}
 	return lines.Err()
 }
-
-var errCROnly = errors.New("the lines end with a carriage return alone: save the file with line feeds")
 
 // loneCR matches a carriage return before another step, which reveals input with CR-only line ends.
 var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)

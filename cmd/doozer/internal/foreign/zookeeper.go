@@ -120,7 +120,7 @@ func (c *Contents) readZooKeeperDump(lines *bufio.Scanner, name string) error {
 	var nodes []znode
 	isPath, isWhole := false, false
 	for !isWhole && lines.Scan() {
-		line := strings.TrimRight(lines.Text(), " \t")
+		line := strings.TrimRight(lines.Text(), " \t\r")
 		switch {
 		case line == "----":
 			isPath = true

@@ -21,10 +21,10 @@ const (
 	machineFile = "/etc/doozer/client" // written by "doozerd join"; only root can read it
 )
 
-// InheritedVariable has the same path as Variable if the doozer command, and not a person, has set
+// inheritedVariable has the same path as Variable if the doozer command, and not a person, has set
 // Variable for a child process. The client file is then only the child's default: the child's own secret
 // or address takes precedence.
-const InheritedVariable = "DOOZER_INHERITED_FILE"
+const inheritedVariable = "DOOZER_INHERITED_FILE"
 
 // Given is what a program knows about its cluster before it looks for a client file.
 type Given struct {
@@ -99,7 +99,7 @@ func withoutURLs(list string) (string, error) {
 // not one that a parent doozer process has passed on.
 func (g Given) namesFileInVariable() bool {
 	path := textfile.Value(g.Getenv(Variable))
-	return path != "" && path != textfile.Value(g.Getenv(InheritedVariable))
+	return path != "" && path != textfile.Value(g.Getenv(inheritedVariable))
 }
 
 // Environ returns the variables with which a child process presents the same secret as this one,
@@ -108,11 +108,11 @@ func (g Given) Environ(f *File) []string {
 	switch hasSecret := f != nil && f.Secret != ""; {
 	// The client file overrides other secrets in the child, as it does in this process.
 	case hasSecret && (g.HasSecret || g.namesFileInVariable()):
-		return []string{Variable + "=" + f.Path, InheritedVariable + "="}
+		return []string{Variable + "=" + f.Path, inheritedVariable + "="}
 	case hasSecret:
-		return []string{Variable + "=" + f.Path, InheritedVariable + "=" + f.Path}
+		return []string{Variable + "=" + f.Path, inheritedVariable + "=" + f.Path}
 	case g.Getenv(Variable) != "": // this process has another secret or another cluster
-		return []string{Variable + "=", InheritedVariable + "="}
+		return []string{Variable + "=", inheritedVariable + "="}
 	}
 	return nil
 }

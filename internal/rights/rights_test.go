@@ -286,7 +286,7 @@ func TestWrongFiles(t *testing.T) {
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), want), text, err)
 	}
 
-	for _, name := range []string{"", "a:b", "a@b", "a/b", "ä", strings.Repeat("x", MaxName+1)} {
+	for _, name := range []string{"", "a:b", "a@b", "a/b", "ä", strings.Repeat("x", maxName+1)} {
 		_, err := Parse(name, nil)
 		assert.T(t, err != nil, name)
 	}

@@ -34,7 +34,7 @@ func NewSecret(id, plain string) (Secret, error) {
 
 func checkSecretID(id string) error {
 	if !isPlainName(id) {
-		return fmt.Errorf("%.80q is not a valid id for a secret: use 1 to %d characters of A-Z a-z 0-9 . - _", id, MaxName)
+		return fmt.Errorf("%.80q is not a valid id for a secret: use 1 to %d characters of A-Z a-z 0-9 . - _", id, maxName)
 	}
 	return nil
 }

@@ -78,8 +78,8 @@ const (
 	MaxRules   = 100    // rules per file, not counting those of the user's groups
 	MaxGroups  = 8      // groups per user
 	MaxSecrets = 2      // secrets per user: the current one, and the next during a rotation
-	MaxName    = 64
-	MaxText    = 8000 // bytes per file
+	maxName    = 64
+	maxText    = 8000 // bytes per file
 )
 
 // Users without a file. They do not change.
@@ -102,7 +102,7 @@ func Nobody() *User { return nobody }
 func CheckName(name string) error {
 	if !isPlainName(name) {
 		return fmt.Errorf("%.80q is not a valid user name: use 1 to %d characters of A-Z a-z 0-9 . - _",
-			name, MaxName)
+			name, maxName)
 	}
 	if _, err := netip.ParseAddr(name); err == nil {
 		return fmt.Errorf("%s is not a valid user name: changes would look as if a client at that address had made them",
@@ -113,7 +113,7 @@ func CheckName(name string) error {
 
 // isPlainName reports whether a text can name a user, a group or a secret.
 func isPlainName(name string) bool {
-	return name != "" && len(name) <= MaxName && !strings.Contains(name, "/") && store.IsPlainPath("/"+name)
+	return name != "" && len(name) <= maxName && !strings.Contains(name, "/") && store.IsPlainPath("/"+name)
 }
 
 // IsGroup reports whether a name is that of a group, and not of a user.
@@ -128,8 +128,8 @@ func Parse(name string, text []byte) (*User, error) {
 	if err := CheckName(strings.TrimPrefix(name, ctl.GroupMark)); err != nil {
 		return nil, err
 	}
-	if len(text) > MaxText {
-		return nil, fmt.Errorf("the file has more than %d bytes", MaxText)
+	if len(text) > maxText {
+		return nil, fmt.Errorf("the file has more than %d bytes", maxText)
 	}
 
 	for number, line := range strings.Split(string(text), "\n") {

@@ -35,8 +35,8 @@ func DrainedText(unhealthy string) []byte {
 	return []byte(drainedWords + beforeHealth + unhealthy)
 }
 
-// ParseUnlisted reads the content of a file in ctl.Unhealthy.
-func ParseUnlisted(text []byte) (unhealthy string, isDrained bool) {
+// parseUnlisted reads the content of a file in ctl.Unhealthy.
+func parseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 	if unhealthy, isDrained = strings.CutPrefix(string(text), drainedWords); isDrained {
 		unhealthy = strings.TrimPrefix(unhealthy, beforeHealth)
 	}

@@ -22,14 +22,14 @@ type Ending struct {
 
 const (
 	endingMark = "server-ended:"
-	// MaxFailedCheck is the longest Ending.FailedCheck in a note, in bytes.
-	MaxFailedCheck = 500
+	// maxFailedCheck is the longest Ending.FailedCheck in a note, in bytes.
+	maxFailedCheck = 500
 )
 
 // Note returns the note that records e.
 func (e Ending) Note() []byte {
 	fields, _ := json.Marshal(e) // this type cannot fail
-	check := strings.ToValidUTF8(e.FailedCheck[:min(len(e.FailedCheck), MaxFailedCheck)], "")
+	check := strings.ToValidUTF8(e.FailedCheck[:min(len(e.FailedCheck), maxFailedCheck)], "")
 	return []byte(endingMark + string(fields) + "\n" + check)
 }
 

@@ -25,7 +25,7 @@ func (r *Record) IsRegistered() bool { return r.Listed.Exists() || r.Unlisted.Ex
 
 // ConfirmsDrain reports whether the instance is unlisted because its server has seen a drain mark.
 func (r *Record) ConfirmsDrain() bool {
-	_, isDrained := ParseUnlisted(r.Unlisted.Value)
+	_, isDrained := parseUnlisted(r.Unlisted.Value)
 	return isDrained && !r.Listed.Exists()
 }
 

@@ -80,7 +80,7 @@ func (r *Record) Status() Status {
 	file := &r.Listed
 	if !s.Listed {
 		file = &r.Unlisted
-		s.Failure, _ = ParseUnlisted(file.Value)
+		s.Failure, _ = parseUnlisted(file.Value)
 	}
 	s.Since, s.Session = origin.Of(file.Fields).Time.UTC(), file.Session()
 

@@ -88,7 +88,7 @@ func checkRoom(paths []string, t Tree) error {
 		if t[path].Exists() || !isTaken(path) {
 			continue
 		}
-		for dir := range DirsAbove(path) {
+		for dir := range dirsAbove(path) {
 			if t[dir].Exists() {
 				return fmt.Errorf("%s: %s: %w", path, dir, store.ErrNotDir)
 			}
@@ -101,7 +101,7 @@ func checkRoom(paths []string, t Tree) error {
 // CheckParents returns store.ErrNotDir if a file is in the place of a directory above a path, at
 // revision now.
 func CheckParents(ctx context.Context, src Source, path string, now int64) error {
-	for dir := range DirsAbove(path) {
+	for dir := range dirsAbove(path) {
 		switch rev, err := src.RevOf(ctx, dir, now); {
 		case rev > 0:
 			return fmt.Errorf("%s: %w", dir, store.ErrNotDir)

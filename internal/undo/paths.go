@@ -62,8 +62,8 @@ func Contains(root, path string) bool {
 	return ok && (rest == "" || rest[0] == '/' || root == "/")
 }
 
-// DirsAbove yields the directories that contain a path, except "/": /a/b and then /a for /a/b/c.
-func DirsAbove(path string) iter.Seq[string] {
+// dirsAbove yields the directories that contain a path, except "/": /a/b and then /a for /a/b/c.
+func dirsAbove(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for end := strings.LastIndexByte(path, '/'); end > 0 && yield(path[:end]); {
 			end = strings.LastIndexByte(path[:end], '/')
@@ -73,7 +73,7 @@ func DirsAbove(path string) iter.Seq[string] {
 
 // anyDirAbove reports whether one of the directories that contain a path passes a test.
 func anyDirAbove(path string, test func(dir string) bool) bool {
-	for dir := range DirsAbove(path) {
+	for dir := range dirsAbove(path) {
 		if test(dir) {
 			return true
 		}
@@ -85,7 +85,7 @@ func anyDirAbove(path string, test func(dir string) bool) bool {
 type dirSet map[string]bool
 
 func (dirs dirSet) addAbove(path string) {
-	for dir := range DirsAbove(path) {
+	for dir := range dirsAbove(path) {
 		if dirs[dir] {
 			return // the higher directories are in the set already
 		}

@@ -21,7 +21,7 @@ type rank int
 const (
 	rankFound  rank = iota // the cluster lists the address
 	rankGiven              // only the program gave the address; it may be an alias of a listed node
-	rankFailed             // the address has failed within AvoidFor
+	rankFailed             // the address has failed within avoidFor
 	rankOwn                // the address leads to the node that the client is leaving
 	rankNone
 )
@@ -83,8 +83,8 @@ func (b *addressBook) noteFailure(now Time, l *link) {
 		b.avoidUntil = make(map[string]Time)
 	}
 	maps.DeleteFunc(b.avoidUntil, func(_ string, until Time) bool { return until <= now })
-	b.avoidUntil[l.addr] = now + AvoidFor
-	b.avoidUntil[cmp.Or(b.Found[l.admitted.Node], l.addr)] = now + AvoidFor
+	b.avoidUntil[l.addr] = now + avoidFor
+	b.avoidUntil[cmp.Or(b.Found[l.admitted.Node], l.addr)] = now + avoidFor
 }
 
 // allFailed reports whether each address has failed lately.

@@ -105,7 +105,7 @@ func TestCrowdLeavesStoppingNodeBehindBalancer(t *testing.T) {
 			c.step(NodeLeaves{})
 		}
 	}
-	f.runFor(stopping.hint() + LeaveJitter + time.Second)
+	f.runFor(stopping.hint() + leaveJitter + time.Second)
 	assert.Equal(t, []int{0, moving, moving}, []int{stopping.clients, f.moves, f.computed})
 }
 

@@ -54,7 +54,7 @@ var faults = []struct {
 			}
 			down := f.now + spread + time.Second
 			f.after(down-f.now, n.kill)
-			check(recovery{name: n.name, necessary: n.clients, nodes: 2, each: 2, slack: spread + LeaveJitter})
+			check(recovery{name: n.name, necessary: n.clients, nodes: 2, each: 2, slack: spread + leaveJitter})
 			f.runFor(max(down-f.now, 0))
 			n.refuses = false
 			f.runFor(2 * time.Second)

@@ -77,8 +77,8 @@ func (l *link) isBusy() bool { return l.phase < parked }
 // awaitsNode reports whether a node has accepted the attempt, and owes an answer.
 func (l *link) awaitsNode() bool { return l.phase >= handshaking && l.isBusy() }
 
-// isAboutAsNear reports whether the link's round trip exceeds that of other by at most NearMargin.
-func (l *link) isAboutAsNear(other *link) bool { return l.distance <= other.distance+NearMargin }
+// isAboutAsNear reports whether the link's round trip exceeds that of other by at most nearMargin.
+func (l *link) isAboutAsNear(other *link) bool { return l.distance <= other.distance+nearMargin }
 
 // expiry returns when the machine drops the link.
 func (l *link) expiry() Time {
@@ -349,7 +349,7 @@ func (m *Machine) loseCurrent(why Reason) {
 		rounds = m.shortLinks
 	}
 	pause := m.jitter(Backoff(rounds, FirstBackoff, m.cfg.MaxBackoff))
-	m.addReason(why, max(m.upTo(LossJitter), pause), m.pace.spreadAfterLoss(why, m.cfg))
+	m.addReason(why, max(m.upTo(lossJitter), pause), m.pace.spreadAfterLoss(why, m.cfg))
 	m.search.rounds = rounds
 }
 
@@ -376,12 +376,12 @@ func (e Measured) applyTo(m *Machine) {
 func (m *Machine) choosesNode() bool { return !m.cfg.AnyDistance && !m.cfg.Pinned }
 
 // planMeasure sets when the client looks for a nearer node. It never looks if the current round trip is
-// at most NearMargin, because no node can then be nearer by more than that margin.
+// at most nearMargin, because no node can then be nearer by more than that margin.
 func (m *Machine) planMeasure() {
 	m.measureAt = Never
-	if m.current.distance > NearMargin && m.choosesNode() {
+	if m.current.distance > nearMargin && m.choosesNode() {
 		m.measures++
-		m.measureAt = m.now + m.jitter(Backoff(m.measures, FirstStay, MaxStay)) + m.upTo(m.pace.spread)
+		m.measureAt = m.now + m.jitter(Backoff(m.measures, FirstStay, maxStay)) + m.upTo(m.pace.spread)
 	}
 }
 
@@ -424,9 +424,9 @@ func (NodeLeaves) applyTo(m *Machine) {
 func (m *Machine) useLink(winner *link) {
 	why := m.search.reason()
 	if why == Refused { // The first move causes no pause, so that one call can ask three nodes.
-		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, MaxStay)))
+		m.refusals.pauseFor(m.now, m.jitter(Backoff(m.refusals.countSearch(m.now)-1, FirstStay, maxStay)))
 		// Stay even if the new node is sick: it may be the only one with the needed history.
-		winner.sickSearches.pauseFor(m.now, MaxStay)
+		winner.sickSearches.pauseFor(m.now, maxStay)
 	}
 	if why == Sick {
 		m.noteSickMove(winner)
@@ -512,7 +512,7 @@ type limiter struct {
 }
 
 // countSearch records a search, and returns the number of searches since the last quiet period
-// (CalmAfter).
+// (calmAfter).
 func (l *limiter) countSearch(now Time) int {
 	l.pauseFor(now, 0)
 	l.inARow++
@@ -521,7 +521,7 @@ func (l *limiter) countSearch(now Time) int {
 
 // pauseFor allows no search for a time.
 func (l *limiter) pauseFor(now Time, pause time.Duration) {
-	if now-l.notBefore > CalmAfter {
+	if now-l.notBefore > calmAfter {
 		l.inARow = 0
 	}
 	l.notBefore = now + pause

@@ -14,7 +14,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 		l = m.links[r.IntN(len(m.links))]
 	}
 	rarely := func() bool { return r.IntN(4) == 0 }
-	distance := time.Duration(r.IntN(3)) * 2 * NearMargin
+	distance := time.Duration(r.IntN(3)) * 2 * nearMargin
 	events := []Event{
 		Connected{l.id, distance}, Admitted{l.id, l.addr, rarely()}, Proved{l.id, !rarely(), rarely(), rarely()},
 		Tick{Link: m.current.id}, Tick{Link: l.id}, Timer{}, Sickness{l.id, rarely()},
@@ -22,7 +22,7 @@ func randomEvent(m *Machine, r *rand.Rand) Event {
 	if rarely() && m.State() != Starting {
 		events = []Event{
 			NotReady{l.id}, Ended{Link: l.id}, Heard{l.id}, Hint{time.Duration(r.IntN(2)) * time.Second},
-			Measured{Distance: 10 * NearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
+			Measured{Distance: 10 * nearMargin}, CallRefused{}, CallWaits{}, NodeLeaves{},
 			RenewalLate{Within: time.Duration(r.IntN(2)) * Stagger}, RenewalDone{},
 			Lateness{m.current.id, true}, Lateness{l.id, rarely()}, Overtook{l.id}, NodeCrowded{},
 			Identified{l.id, l.addr}, RenewalOverdue{time.Second, 0, rarely()},

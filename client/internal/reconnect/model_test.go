@@ -182,7 +182,7 @@ func (n *modelNode) hint() time.Duration {
 	if n.ignoresHints {
 		return 0
 	}
-	return min(time.Duration(n.clients/100)*100*time.Millisecond, MaxSpread)
+	return min(time.Duration(n.clients/100)*100*time.Millisecond, maxSpread)
 }
 
 func (n *modelNode) work() {

@@ -116,7 +116,7 @@ func (m *Machine) openAtSharedAddrs() (open []*link) {
 // dials.
 func (m *Machine) beginRedial(addr string) {
 	r := &m.redials
-	if m.now-r.latest-r.pause > MaxStay {
+	if m.now-r.latest-r.pause > maxStay {
 		r.inARow = 0
 	}
 	r.inARow++

@@ -27,7 +27,7 @@ func NextRenewalStep(age, lease time.Duration, open []time.Duration, inDoubt boo
 	if !inDoubt {
 		untilLost = LostAfter(lease) - age
 	}
-	step, pause := Send, RenewAfter(lease)-age
+	step, pause := Send, renewAfter(lease)-age
 	if len(open) > 0 {
 		step, pause = Hedge, max(HedgeAfter(lease)-age, hedgeGap(lease)-slices.Min(open))
 	}

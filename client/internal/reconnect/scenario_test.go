@@ -219,7 +219,7 @@ func (p *player) parseLinkEvent(verb, name string) Event {
 		if p.takeFlag("busy") {
 			p.progress[id]++
 		}
-		bytes := int(p.takeTime("transfer=", 0).Seconds() * SlowestRate)
+		bytes := int(p.takeTime("transfer=", 0).Seconds() * slowestRate)
 		return Tick{id, p.progress[id], bytes, p.takeFlag("renewed"), p.takeFlag("needs-progress")}
 	}
 	p.t.Fatalf("unknown input %q", verb)

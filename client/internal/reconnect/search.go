@@ -17,7 +17,7 @@ type Reason uint16
 // call" means as soon as a call waits for a connection.
 //
 //	             begins                       rounds                fits
-//	Far          by backoff, up to MaxStay    one                   a nearer, healthy node
+//	Far          by backoff, up to maxStay    one                   a nearer, healthy node
 //	Crowded      in the spread, or never      one                   a healthy node, about as near
 //	Sick         within the spread            one, then by backoff  the same
 //	LateCall     after the spread             one, then by backoff  another node that answers first

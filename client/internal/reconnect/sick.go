@@ -49,14 +49,14 @@ func (m *Machine) beginSickSearch() {
 // becomes sick too.
 func (m *Machine) noteSickMove(to *link) {
 	m.sickMoves.add(m.now)
-	to.sickSearches.pauseFor(m.now, MaxStay)
+	to.sickSearches.pauseFor(m.now, maxStay)
 }
 
 // postponeMeasure delays the next search for a nearer node, after a search has found a nearer node that
 // is sick. Repeated handshakes by all clients in that node's region could keep it sick.
 func (m *Machine) postponeMeasure() {
 	m.current.sickNearer++
-	m.measureAt = max(m.measureAt, m.now+m.jitter(Backoff(m.current.sickNearer, MaxStay, maxSickDelay)))
+	m.measureAt = max(m.measureAt, m.now+m.jitter(Backoff(m.current.sickNearer, maxStay, maxSickDelay)))
 }
 
 // nearerSickNode returns a link that Dial has set aside because its node is sick, if that node is

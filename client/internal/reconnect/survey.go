@@ -59,7 +59,7 @@ func (m *Machine) stepSurvey() bool {
 		probes[i] = l.asProbe(m.now)
 	}
 
-	switch step := nextSurveyStep(probes, len(v.addrs), NearMargin); {
+	switch step := nextSurveyStep(probes, len(v.addrs), nearMargin); {
 	case step.won:
 		m.tryWinner(v.probes[step.winner])
 	case step.begin > 0:

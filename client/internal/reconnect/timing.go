@@ -19,23 +19,23 @@ const (
 	DrainLimit   = 10 * time.Second // how long a replaced link waits for answers; nodes take up to 5 s
 
 	// Searches.
-	LossJitter  = 25 * time.Millisecond  // the longest pause after a loss, apart from spread and backoff
-	LeaveJitter = 100 * time.Millisecond // the longest pause before leaving a node that stops
+	lossJitter  = 25 * time.Millisecond  // the longest pause after a loss, apart from spread and backoff
+	leaveJitter = 100 * time.Millisecond // the longest pause before leaving a node that stops
 	Stagger     = 250 * time.Millisecond // how long a node may be silent before the next is also tried
-	// FallbackWait is how long a client without a connection searches before it accepts a node that is
+	// fallbackWait is how long a client without a connection searches before it accepts a node that is
 	// sick, lacks quorum, or belongs to another cluster.
-	FallbackWait = time.Second
+	fallbackWait = time.Second
 	FirstBackoff = 50 * time.Millisecond // the pause after the first failed round
-	AvoidFor     = 10 * time.Second      // a node that has failed comes last for this time
+	avoidFor     = 10 * time.Second      // a node that has failed comes last for this time
 	StableAfter  = 5 * time.Second       // a connection that has lasted this long resets the backoff
 
 	// Moves from a node that works.
-	MoveWait  = 2 * time.Second  // how long a refused call waits for a better node
+	moveWait  = 2 * time.Second  // how long a refused call waits for a better node
 	FirstStay = time.Second      // the first pause between moves from working nodes
-	MaxStay   = 30 * time.Second // the maximum to which FirstStay doubles
-	// CalmAfter is how long a client must go without a search, after a pause has ended, until its backoff
+	maxStay   = 30 * time.Second // the maximum to which FirstStay doubles
+	// calmAfter is how long a client must go without a search, after a pause has ended, until its backoff
 	// starts from the beginning.
-	CalmAfter = 10 * time.Second
+	calmAfter = 10 * time.Second
 
 	// secondSickSpread extends the period over which clients leave a sick node, if they have recently
 	// left another sick node. It doubles with each further move: see spreadOfSickness.
@@ -71,9 +71,9 @@ const (
 	// ResendFor is how long a write without a deadline is sent again, unless Config.GiveUp is longer.
 	ResendFor = 10 * time.Second
 
-	// NearMargin is how much farther than the nearest node an equally near one may be. It is above
+	// nearMargin is how much farther than the nearest node an equally near one may be. It is above
 	// the round trip between zones, and below that between regions.
-	NearMargin = 6 * time.Millisecond
+	nearMargin = 6 * time.Millisecond
 
 	// lossSpreadDivisor shortens the period over which a node's clients reconnect, if their connection
 	// has ended. The full period leaves the other nodes time for their own clients. That suits a node
@@ -81,7 +81,7 @@ const (
 	lossSpreadDivisor = 3
 
 	// Upper limits of the extra delays that apply when a node has many clients: see paceFor.
-	MaxSpread   = 6 * time.Second
+	maxSpread   = 6 * time.Second
 	maxPatience = 8 * time.Second
 	// maxExtraPause plus the default MaxBackoff is still below the default session lease.
 	maxExtraPause = 3500 * time.Millisecond
@@ -103,20 +103,20 @@ const (
 	// the default lease renews often enough that no ping is needed.
 	maxStretch = 3
 
-	// SlowestRate is the lowest accepted rate for values, in bytes per second. It extends the
+	// slowestRate is the lowest accepted rate for values, in bytes per second. It extends the
 	// allowed silence, because neither end shows progress while a request is in the network.
-	SlowestRate = 256 << 10
+	slowestRate = 256 << 10
 )
 
 // TransferTime is the longest time that values may take to a node.
-func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / SlowestRate }
+func TransferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / slowestRate }
 
 // LateAfter is the least time after which a call is late: 0.15 s, which is more than a cluster needs
 // to go on without a member. A Keepalive above the default extends it.
 func LateAfter(keepalive time.Duration) time.Duration { return max(keepalive, time.Second) / 20 * 3 }
 
-// RenewAfter is the time from the start of a session's last successful renewal until the next renewal.
-func RenewAfter(lease time.Duration) time.Duration { return lease / 3 }
+// renewAfter is the time from the start of a session's last successful renewal until the next renewal.
+func renewAfter(lease time.Duration) time.Duration { return lease / 3 }
 
 // MaxRenewalDelay is the most by which a renewal may be postponed. At a node with very many clients, a
 // session that survives outages (see client.Session) and holds no lock postpones each renewal by the
@@ -200,7 +200,7 @@ type pace struct {
 // handshakes at the other nodes. Silence from those nodes then means that they are busy, and further
 // attempts would lengthen the queues.
 func paceFor(hint time.Duration) pace {
-	spread := min(max(hint, 0), MaxSpread)
+	spread := min(max(hint, 0), maxSpread)
 	return pace{
 		spread:     spread,
 		patience:   min(8*spread, maxPatience),
@@ -233,7 +233,7 @@ func (p pace) spreadAfterLoss(why Reason, cfg Config) time.Duration {
 }
 
 // spreadOfLeaving is the time over which clients leave a node that is about to stop.
-func (p pace) spreadOfLeaving() time.Duration { return LeaveJitter + p.spread }
+func (p pace) spreadOfLeaving() time.Duration { return leaveJitter + p.spread }
 
 // spreadOfSickness is the period over which clients leave a sick node. It grows with moves, the number
 // of this client's recent moves from other sick nodes. If each node that the clients move to becomes
@@ -267,7 +267,7 @@ func (p pace) delaysWhenLate(left time.Duration) (pause, spread time.Duration) {
 // pauseAfterTrouble returns the backoff between searches that late calls or renewals cause, given the
 // number of such searches in a row.
 func (p pace) pauseAfterTrouble(searches int) time.Duration {
-	return Backoff(searches, Stagger+p.patience, MaxStay)
+	return Backoff(searches, Stagger+p.patience, maxStay)
 }
 
 // pauseAfterRound is the longest time from the start of a failed round to that of the next one.
@@ -286,11 +286,11 @@ func (p pace) pauseAfterRedial(redials int) time.Duration {
 }
 
 // waitOfRefusedCall is how long a refused call waits for a better node.
-func (p pace) waitOfRefusedCall() time.Duration { return MoveWait + p.spread/2 }
+func (p pace) waitOfRefusedCall() time.Duration { return moveWait + p.spread/2 }
 
 // waitBeforeFallback is how long a client without a connection looks for a good node before it accepts
 // one that is sick, lacks quorum, or belongs to another cluster.
-func (p pace) waitBeforeFallback() time.Duration { return FallbackWait + p.patience }
+func (p pace) waitBeforeFallback() time.Duration { return fallbackWait + p.patience }
 
 // limitAtBalancer returns the timeout of a handshake through a load balancer. It starts at first +
 // p.patience, and doubles with each earlier timeout, up to AttemptLimit.

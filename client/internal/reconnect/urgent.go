@@ -28,7 +28,7 @@ type urgency struct {
 // client.Session), and holds no lock. Its renewal is overdue only from LostAfter(lease) on. The cluster
 // waits for such sessions when it is overloaded, so earlier handshakes would only add to the load.
 func CheckOverdue(age, lease, latency time.Duration, survivesDoubt bool) (e RenewalOverdue, pause time.Duration) {
-	from, until := RenewAfter(lease)+lease/12, LostAfter(lease)
+	from, until := renewAfter(lease)+lease/12, LostAfter(lease)
 	if survivesDoubt {
 		from, until = until, lease
 	}

@@ -141,7 +141,7 @@ func TestLongWalkShowsProgress(t *testing.T) {
 				time.Sleep(10 * time.Millisecond)
 			}
 		}
-		files, err := collectFiles(MeterWalk(&said, "/d/**", walk))
+		files, err := collectFiles(meterWalk(&said, "/d/**", walk))
 		assert.Equal(t, nil, err)
 		assert.Equal(t, 500, len(files))
 		assert.Equal(t, "201 files of /d/** read so far\n401 files of /d/** read so far\n", said.String())

@@ -53,15 +53,15 @@ func IfTerminal(w io.Writer) io.Writer {
 	return io.Discard
 }
 
-// MeterWalk reports its progress every walkReportEvery, but only after fewWalked files. A slow walk with
+// meterWalk reports its progress every walkReportEvery, but only after fewWalked files. A slow walk with
 // fewer files is just waiting for the node.
 const (
 	walkReportEvery = 2 * time.Second
 	fewWalked       = 100
 )
 
-// MeterWalk yields the files of a walk over a glob, and reports their number while that takes long.
-func MeterWalk(w io.Writer, glob string, files iter.Seq2[client.File, error]) iter.Seq2[client.File, error] {
+// meterWalk yields the files of a walk over a glob, and reports their number while that takes long.
+func meterWalk(w io.Writer, glob string, files iter.Seq2[client.File, error]) iter.Seq2[client.File, error] {
 	return func(yield func(client.File, error) bool) {
 		read, shown := 0, time.Now()
 		for f, err := range files {

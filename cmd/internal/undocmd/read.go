@@ -62,7 +62,7 @@ func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error)
 func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
 	files := s.Walk(ctx, glob, s.optionsAt(at)...)
 	if s.progress != nil {
-		files = MeterWalk(s.progress, glob, files)
+		files = meterWalk(s.progress, glob, files)
 	}
 	return collectFiles(files)
 }

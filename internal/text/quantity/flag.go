@@ -19,7 +19,7 @@ func (n *Int) Set(text string) error {
 	case err == nil:
 		*n = Int(value)
 		return nil
-	case errors.Is(err, ErrOctal):
+	case errors.Is(err, errOctal):
 		return fmt.Errorf("%.40q: %w", text, err)
 	case errors.Is(err, strconv.ErrRange):
 		return fmt.Errorf("%.40q is too large", text)

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// ErrOctal is the error of a number such as 0100, which is 64 in some languages and 100 for most
+// errOctal is the error of a number such as 0100, which is 64 in some languages and 100 for most
 // people.
-var ErrOctal = errors.New("a leading zero can mean octal: leave it out, or write 0o for octal")
+var errOctal = errors.New("a leading zero can mean octal: leave it out, or write 0o for octal")
 
-// ParseInt reads a whole number as Go writes it: 100, 1_000, 0x1f, 0o17. Its errors are ErrOctal
+// ParseInt reads a whole number as Go writes it: 100, 1_000, 0x1f, 0o17. Its errors are errOctal
 // and those of strconv.
 func ParseInt(text string, bits int) (int64, error) {
 	return parseWhole(text, bits, strconv.ParseInt)
@@ -36,7 +36,7 @@ func parseWhole[T int64 | uint64](text string, bits int, parse func(string, int,
 	text = strings.ReplaceAll(text, "_", "")
 	n, err := parse(text, 10, bits)
 	if octal, octalErr := parse(text, 8, 64); octalErr == nil && octal != n {
-		return 0, ErrOctal
+		return 0, errOctal
 	}
 	return n, err
 }

@@ -30,10 +30,10 @@ func TestParseInt(t *testing.T) {
 	}
 
 	for text, want := range map[string]error{
-		"0100":  ErrOctal,
-		"-010":  ErrOctal,
-		"0644":  ErrOctal,
-		"0_10":  ErrOctal,
+		"0100":  errOctal,
+		"-010":  errOctal,
+		"0644":  errOctal,
+		"0_10":  errOctal,
 		"":      strconv.ErrSyntax,
 		"1,000": strconv.ErrSyntax,
 		"1e6":   strconv.ErrSyntax,

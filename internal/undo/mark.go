@@ -175,7 +175,8 @@ func (m Mark) Note(path string) []byte {
 }
 
 // A tag is the kind, a byte of flags, id in 4 bytes, and three varints: undoes, files, and one that only
-// stored tags of release 1.7.0 use. The depths of two roots can follow in a byte each. Later releases may append more.
+// stored tags of release 1.7.0 use. The depths of two roots can follow in a byte each. Later releases
+// may append more.
 const (
 	tagHeadLen = 6
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // call is a request with one answer. Calls are reused, together with their channel.

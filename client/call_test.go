@@ -7,9 +7,10 @@ import (
 	"testing/synctest"
 
 	"github.com/bmizerany/assert"
-	"github.com/ha/doozer/internal/api/verbs"
+
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 const newVerb = verbs.Unassigned

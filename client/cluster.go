@@ -10,10 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // ErrOtherCluster means that the client has moved to another cluster since a request began, or

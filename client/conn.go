@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // maxWaiting is the number of bytes of requests that may wait to be written. Above it, senders

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // callKind classifies calls by what the node needs to answer them, such as a quorum. Lateness is tracked

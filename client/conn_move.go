@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // move is a request to leave a node that answers, but cannot serve some calls.

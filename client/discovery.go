@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // Instance is one server of a service, as its registered value describes it: an address, or JSON with

@@ -13,12 +13,12 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // A user that may write only the lock's directory holds a lock with a delay, and is cut off. The

@@ -8,9 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/proto/access"
 )
 
 func TestWidenGlob(t *testing.T) {

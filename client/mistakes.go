@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

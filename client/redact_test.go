@@ -12,7 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 )
 
 const printedSecret = "NEVERSHOWTHISSECRET234567AB"

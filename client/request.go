@@ -5,8 +5,8 @@ import (
 	"unsafe"
 
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // isTrue is the value of all flags in requests, so that they cost no allocation. It never changes.

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/client/internal/savedcopy"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 )
 
 // DefaultSavedWait is the default of SavedCopy.Wait.

@@ -18,10 +18,10 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 const (

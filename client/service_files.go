@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // A registration has a file in one of two places. An unhealthy instance has no file in the service's

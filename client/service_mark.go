@@ -15,7 +15,7 @@ const markInterval = 2 * time.Second
 var errMarkChanged = errors.New("the instance was drained, or undrained, during the write")
 
 // markState is what a registration knows about its drain mark: the file below ctl.Drained that takes the
-// instance out of rotation. The rules are in internal/services/drain.go.
+// instance out of rotation. The rules are in internal/meta/services/drain.go.
 type markState struct {
 	isSet    bool
 	wasSet   bool // the mark was set at some time, so a file may exist in ctl.Unhealthy

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/proto/access"
 )
 
 // TestServicesOfUser registers services as a user that may only write their directory. They come

@@ -9,7 +9,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
 

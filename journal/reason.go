@@ -1,6 +1,6 @@
 package journal
 
-import "github.com/ha/doozer/internal/origin"
+import "github.com/ha/doozer/internal/meta/origin"
 
 // Reason returns the reason that a client has given for the write at the record's revision, or "". The
 // first record of a recovered cluster also lists files from earlier revisions. Their reasons are

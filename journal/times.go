@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 )
 
 // A journal knows two times of a revision. The time of the change is in its fields, and is the same

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/internal/api/tally"
 )
 
 // answers passes results to clients. Each connection that got an answer in a turn writes its output

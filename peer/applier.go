@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"

@@ -8,8 +8,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"

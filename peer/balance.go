@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/ha/doozer/internal/balance"
+	"github.com/ha/doozer/internal/api/balance"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/wire"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/balance"
+	"github.com/ha/doozer/internal/api/balance"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 

@@ -13,17 +13,17 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/load"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/ctlvalue"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

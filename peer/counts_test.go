@@ -10,11 +10,11 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/apitest"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

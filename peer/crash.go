@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

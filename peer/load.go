@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"

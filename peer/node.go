@@ -11,11 +11,12 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/netenv"
@@ -30,7 +31,6 @@ import (
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/server"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 )
 
 // Each change of a client has a time and an author, from the first write to a new cluster.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/bootstrap"
 	"github.com/ha/doozer/peer/internal/handshake"

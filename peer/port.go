@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"

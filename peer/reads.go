@@ -5,8 +5,8 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/peer/internal/handles"
-	"github.com/ha/doozer/server/tally"
 )
 
 // openReads holds the linearizable reads that wait for consensus to confirm that this node's tree is

@@ -15,11 +15,11 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )
@@ -197,7 +197,7 @@ func (lateInput) SinceInput() time.Duration { return time.Minute }
 func TestQueuedHandshakesAreOverload(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cfg := withKeys(t, securetest.New(t, "ca").Node(t), testConfig())
-		n := start(t, cfg).Local.node
+		n := start(t, cfg).Local.(*node)
 		isSlow := func() bool {
 			at, _ := n.Turn(t.Context())
 			return at.HasSlow

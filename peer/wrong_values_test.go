@@ -21,8 +21,8 @@ func (r *running) writeUnchecked(t *testing.T, path, value string) {
 	m, err := store.EncodeSet(path, []byte(value), store.Clobber)
 	assert.Equal(t, nil, err)
 	w := api.NewWaiter()
-	assert.T(t, r.Local.node.inbox.addProposals([]api.Proposal{{Mutation: m, To: w}}))
-	r.Local.node.Hurry()
+	assert.T(t, r.Local.(*node).inbox.addProposals([]api.Proposal{{Mutation: m, To: w}}))
+	r.Local.(*node).Hurry()
 	_, err = w.Await(t.Context())
 	assert.Equal(t, nil, err)
 }

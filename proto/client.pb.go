@@ -11,11 +11,12 @@
 package proto
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1010,7 +1011,7 @@ type Response struct {
 	Path          *string                `protobuf:"bytes,5,opt,name=path" json:"path,omitempty"`
 	Value         []byte                 `protobuf:"bytes,6,opt,name=value" json:"value,omitempty"`                         // present and empty for an empty file, missing for a missing one
 	Len           *int32                 `protobuf:"varint,8,opt,name=len" json:"len,omitempty"`                            // the length of a file in bytes, or the number of entries of a directory
-	Origin        []byte                 `protobuf:"bytes,16,opt,name=origin" json:"origin,omitempty"`                      // of an event or of a file in a WALK: when a client has asked for the change, and which client; see internal/origin
+	Origin        []byte                 `protobuf:"bytes,16,opt,name=origin" json:"origin,omitempty"`                      // of an event or of a file in a WALK: when a client has asked for the change, and which client; see internal/meta/origin
 	Created       *int64                 `protobuf:"varint,17,opt,name=created" json:"created,omitempty"`                   // as origin: the revision that created the file; missing if that is unknown
 	Writes        *int64                 `protobuf:"varint,18,opt,name=writes" json:"writes,omitempty"`                     // how often the file was set, with its creation; missing if created is
 	At            *int64                 `protobuf:"varint,19,opt,name=at" json:"at,omitempty"`                             // of a GET with Request.full: the revision of the state that was read; of some errors: see doc/proto.md

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // A new connection is pending. Its first request makes it a client; if reads need a secret, that

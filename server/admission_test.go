@@ -11,10 +11,10 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 const (

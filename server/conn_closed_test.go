@@ -6,8 +6,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 func (q *ask) journal(id string) *ask { q.m.Journal = &id; return q }

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

@@ -52,7 +52,7 @@
 // follow it. The level of a named user follows that user's current rules.
 //
 // What the client may do with single files depends on its rights.Login. Reads and watches are answered
-// from what package sight shows (read.go, watch.go), by the rules at the time of the answer. The node
+// from what package visible shows (read.go, watch.go), by the rules at the time of the answer. The node
 // checks writes: see api.Proposal.Guarded. Writes that another node forwards are not checked again: that
 // node has proved its identity, and has checked its client.
 //

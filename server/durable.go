@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 )
 
 // This file delays the answers to writes until the writes are on disk at a quorum of the journals. A

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -25,7 +25,7 @@ func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Logi
 		}
 	}
 
-	v := sight.New(ctx, all, who.User()).EndingWith(ctx)
+	v := visible.New(ctx, all, who.User()).EndingWith(ctx)
 	if err := v.CheckPath(q.Path); err != nil {
 		return nil, err
 	}

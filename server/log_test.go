@@ -10,9 +10,9 @@ import (
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 func (j silentJournal) Log(ctx context.Context, q past.LogQuery) (*past.LogPart, error) {

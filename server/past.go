@@ -10,9 +10,9 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 
@@ -25,7 +25,7 @@ func (c *conn) readAtRev(rd *read) error {
 	case errors.Is(err, store.ErrFuture), err == nil && c.neededFor(v, rd) > 0:
 		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.awaitView(ctx, rd) })
 	case errors.Is(err, store.ErrTooLate) && c.call.Past:
-		if err := rd.checkRights(sight.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
+		if err := rd.checkRights(visible.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
 			return err
 		}
 		if rd.glob != nil && rd.stream && rd.page == nil && !rd.queued {
@@ -87,7 +87,7 @@ func (c *conn) pastView(ctx context.Context, rd *read) (v store.View, err error)
 		if err != nil {
 			return store.View{}, err
 		}
-		if _, rev := sight.New(ctx, part.View, rd.who.User()).Get(rd.path); rev != store.Missing {
+		if _, rev := visible.New(ctx, part.View, rd.who.User()).Get(rd.path); rev != store.Missing {
 			return part.View, nil
 		}
 		v = part.View
@@ -102,7 +102,7 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 		return err
 	}
 	who, send, goesOn := rd.who.User(), c.walkSender(rd, valid|isSet), true
-	if err := rd.checkRights(sight.New(ctx, c.cfg.Store.View(), who)); err != nil {
+	if err := rd.checkRights(visible.New(ctx, c.cfg.Store.View(), who)); err != nil {
 		return err
 	}
 	for part, err := range c.cfg.Past.Parts(ctx, rd.rev, rd.path) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 )
 
 // The node's own tools need no secret, find a place at a full node, and are served until Shutdown.

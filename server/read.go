@@ -7,7 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -167,7 +167,7 @@ func (c *conn) tellsRev(rd *read) bool {
 // worker does it. answerRead never blocks.
 func (c *conn) answerRead(v store.View, rd *read) {
 	if user := rd.who.User(); !rd.isLong(v, user) { // The user's permissions are at least as recent as v.
-		r := c.lookUp(sight.New(c.ctx, v, user), rd)
+		r := c.lookUp(visible.New(c.ctx, v, user), rd)
 		if c.tryFinish(rd.index, &r) {
 			return
 		}
@@ -176,7 +176,7 @@ func (c *conn) answerRead(v store.View, rd *read) {
 }
 
 // lookUp returns the response to a read of one file or entry.
-func (c *conn) lookUp(v sight.View, rd *read) reply {
+func (c *conn) lookUp(v visible.View, rd *read) reply {
 	r := reply{flags: valid | done}
 	if r.err = rd.checkRights(v); r.err != nil {
 		return r
@@ -212,7 +212,7 @@ func (c *conn) lookUp(v sight.View, rd *read) reply {
 }
 
 // getReply returns the response to a GET.
-func getReply(v sight.View, rd *read) reply {
+func getReply(v visible.View, rd *read) reply {
 	r := reply{flags: valid | done}
 	r.value, r.rev = v.Get(rd.path)
 	if r.rev == store.Dir {
@@ -244,10 +244,10 @@ func walkReply(f *store.File, flags int32) reply {
 }
 
 // revOf returns the revision of a view: the one that the client has chosen, or the latest change.
-func (rd *read) revOf(v sight.View) int64 { return cmp.Or(rd.rev, v.Rev()) }
+func (rd *read) revOf(v visible.View) int64 { return cmp.Or(rd.rev, v.Rev()) }
 
 // checkRights returns an error if the client may read nothing that the request can find.
-func (rd *read) checkRights(v sight.View) error {
+func (rd *read) checkRights(v visible.View) error {
 	switch {
 	case rd.page != nil && rd.page.onlyAsks:
 		if err := v.CheckAllReadable(&rd.page.search); err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -73,7 +73,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 		c.release(rd.index)
 		return
 	}
-	v := c.endingWithRequest(sight.New(ctx, all, rd.who.User()), rd.index)
+	v := c.endingWithRequest(visible.New(ctx, all, rd.who.User()), rd.index)
 	last := reply{flags: done, err: rd.checkRights(v)}
 	switch {
 	case last.err != nil:
@@ -98,7 +98,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 // left. A client that has closed only its sending half still wants its responses, so a probe tells the two
 // apart. A response has to follow the probe. So from then on, a search among hidden files also continues
 // for such a client.
-func (c *conn) endingWithRequest(v sight.View, i int32) sight.View {
+func (c *conn) endingWithRequest(v visible.View, i int32) visible.View {
 	return v.EndingIf(func() bool {
 		c.mu.Lock()
 		isStream := c.requests.all[i].stream // A half-close drops streams without a response.
@@ -123,7 +123,7 @@ func (c *conn) isUnwanted(i int32) bool {
 }
 
 // streamDir answers a GETDIR in the form of 2011, with one response for each name.
-func (c *conn) streamDir(v sight.View, rd *read) error {
+func (c *conn) streamDir(v visible.View, rd *read) error {
 	names, err := v.Entries(rd.path, rd.offset)
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (c *conn) streamDir(v sight.View, rd *read) error {
 
 // streamWalk answers a WALK in the form of 2011, with one response for each file. If onDisk is
 // true, each says that all matching files are durable as v has them.
-func (c *conn) streamWalk(v sight.View, rd *read, onDisk bool) {
+func (c *conn) streamWalk(v visible.View, rd *read, onDisk bool) {
 	flags := valid | isSet
 	if onDisk {
 		flags |= isDurable
@@ -183,7 +183,7 @@ func (p *page) hasNoFiles() bool { return p != nil && !p.files }
 
 // isQuick reports whether a page without files takes a time that does not grow with the data.
 func (p *page) isQuick(v store.View, user *rights.User) bool {
-	return v.KnowsLastChange(p.search.Glob.Dir()) && (!p.count || sight.New(context.Background(), v, user).CountsQuickly(p.search))
+	return v.KnowsLastChange(p.search.Glob.Dir()) && (!p.count || visible.New(context.Background(), v, user).CountsQuickly(p.search))
 }
 
 // newPage returns the page of a request for the files that match g.
@@ -212,7 +212,7 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 // the number of all matching files. One response follows for each file of the page. The last response
 // closes the stream, and says whether there are more files. If the client wants no files, the first
 // response is also the last. streamPage returns the last response for the caller to send.
-func (c *conn) streamPage(v sight.View, rd *read) (last reply) {
+func (c *conn) streamPage(v visible.View, rd *read) (last reply) {
 	p := rd.page
 	first := reply{flags: valid, rev: rd.revOf(v), hasLen: p.count, changed: v.LastChange(p.search.Glob.Dir())}
 	if p.count {

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

@@ -2,9 +2,9 @@ package server
 
 import (
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/balance"
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -39,9 +39,9 @@ type reply struct {
 	// changed is the revision of the latest change in the directory of a GET or WALK. For SELF, it is
 	// Config.JournalDiscards. It is omitted if 0.
 	changed  int64
-	lifetime served.Lifetime // the file's TTL; omitted if zero
-	previous *store.File     // the file that a change has replaced; omitted if nil
-	err      error           // If err is not nil, the response is an error, which uses only rev of the fields above.
+	lifetime servingtime.Lifetime // the file's TTL; omitted if zero
+	previous *store.File          // the file that a change has replaced; omitted if nil
+	err      error                // If err is not nil, the response is an error, which uses only rev of the fields above.
 
 	applied bool // applied means that the write was applied at rev, although the response is an error.
 	// namesCluster makes an error response carry the cluster's original id, from before any recovery, as

@@ -6,9 +6,9 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // This file is how requests begin and end. Every response is queued here, under the connection's
@@ -200,7 +200,7 @@ type request struct {
 	verb    proto.Request_Verb
 	next    int32              // the index of the next request in the hash chain or the free list
 	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
-	watch   *sight.Changes     // the changes that a WATCH or WAIT follows; may be nil
+	watch   *visible.Changes   // the changes that a WATCH or WAIT follows; may be nil
 
 	// The client has asked for a store.Stamp, the cluster and recent revision that its retryable writes
 	// have to name.

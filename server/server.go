@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/api/verbs"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/lockqueue"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
+	"github.com/ha/doozer/internal/api/tally"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/proto/verbs"
 	"github.com/ha/doozer/store"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

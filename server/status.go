@@ -5,7 +5,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 )
 
@@ -15,7 +15,7 @@ func (c *conn) serveStatus(i int32) error {
 		r := reply{flags: valid | done}
 		var st *proto.Status
 		if st, r.err = api.StatusAfterRead(c.ctx, c.cfg.Node); r.err == nil {
-			sight.HideStatus(st, who.User())
+			visible.HideStatus(st, who.User())
 			st.Rights = rightsOf(who.User())
 			r.value, r.err = json.Marshal(st)
 		}

@@ -1,10 +1,10 @@
 package server
 
 import (
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // verb is what the server knows about a verb.

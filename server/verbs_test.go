@@ -8,9 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/proto/verbs"
 	"github.com/ha/doozer/store"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/lockqueue"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -70,13 +70,13 @@ func (c *conn) serveTurn(i int32, queue store.Glob, token int64) error {
 	})
 }
 
-// watchStream serves a WATCH or WAIT. It is a sight.Receiver.
+// watchStream serves a WATCH or WAIT. It is a visible.Receiver.
 type watchStream struct {
 	*conn
 	index   int32 // the request's index in conn.requests
 	watch   *store.Watch
-	changes *sight.Changes // the watch's changes that the client's permissions let it see
-	ends    bool           // the stream ends after revision until
+	changes *visible.Changes // the watch's changes that the client's permissions let it see
+	ends    bool             // the stream ends after revision until
 	until   int64
 	sent    int64 // changes sent, but not added to Counts.Events yet
 
@@ -155,7 +155,7 @@ func (w *watchStream) open(g store.Glob, from int64, who *rights.Login) (err err
 	if w.previous {
 		w.watch.IncludePrevious()
 	}
-	w.changes = sight.NewChanges(w.watch, g, who)
+	w.changes = visible.NewChanges(w.watch, g, who)
 	if w.sameRights {
 		if err = w.changes.EndWithRights(w.cfg.Store, first); err != nil {
 			w.watch.Close()
@@ -195,7 +195,7 @@ func (w *watchStream) sendFirstEvent(ctx context.Context) error {
 	return nil
 }
 
-// AwaitShown implements sight.Receiver. It returns io.EOF for a change after the end of the stream.
+// AwaitShown implements visible.Receiver. It returns io.EOF for a change after the end of the stream.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	if w.ends && ev.Seqn > w.until {
 		return io.EOF
@@ -203,7 +203,7 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	return w.awaitShown(ctx, ev.Path, ev.Seqn)
 }
 
-// Flush implements sight.Receiver.
+// Flush implements visible.Receiver.
 func (w *watchStream) Flush() error {
 	w.cfg.Counts.Events.Add(w.sent)
 	w.sent = 0
@@ -211,7 +211,7 @@ func (w *watchStream) Flush() error {
 	return nil
 }
 
-// Idle implements sight.Receiver. A stream with an end never sleeps: all its changes are in the
+// Idle implements visible.Receiver. A stream with an end never sleeps: all its changes are in the
 // history.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	switch {

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

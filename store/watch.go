@@ -379,7 +379,7 @@ func (st *state) nextChangeOf(path string, i int64) int64 {
 // Event is one change of a file. A failed mutation has the event that sets /ctl/err, unless the error is
 // ErrRepeated or ErrStaleStamp, or /ctl/err cannot be a file.
 //
-// Package internal/origin has the steps to add a field that reaches the clients.
+// Package internal/meta/origin has the steps to add a field that reaches the clients.
 type Event struct {
 	Seqn  int64
 	Path  string

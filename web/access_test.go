@@ -11,7 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/store"
 )
 

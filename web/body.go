@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

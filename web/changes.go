@@ -10,9 +10,9 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

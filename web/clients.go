@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 // This file says who does what: it counts requests for their clients, logs refusals, and serves the

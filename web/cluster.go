@@ -5,7 +5,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -64,7 +64,7 @@ func (rq *request) serveCluster() error {
 	if err != nil {
 		return err
 	}
-	sight.HideStatus(status, rq.who.User())
+	visible.HideStatus(status, rq.who.User())
 	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
 	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
 	if recoveryOf(status).On {

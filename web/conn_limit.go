@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/balance"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 // limitsWithoutNode returns the limits of a server whose node has no tree yet. No request waits there.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/store"
 )
 

@@ -8,14 +8,14 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
-// The routes in this file drain and undrain one instance, by the rules in internal/services/drain.go. They
+// The routes in this file drain and undrain one instance, by the rules in internal/meta/services/drain.go. They
 // do not wait for its server.
 
 // drainAttempts is how often a request without a write id plans its transaction, if the service changes
@@ -30,7 +30,7 @@ type drainAnswer struct {
 
 // drainPlanner returns the effect of a request on the instance r, and the steps of its transaction. r was
 // read from v.
-type drainPlanner func(v sight.View, r *services.Record) (services.DrainChange, []store.Step, error)
+type drainPlanner func(v visible.View, r *services.Record) (services.DrainChange, []store.Step, error)
 
 // drainInstance adds a drain to an instance. The reason of the write is also that of the drain.
 func (rq *request) drainInstance() error {
@@ -40,7 +40,7 @@ func (rq *request) drainInstance() error {
 		return q.err
 	}
 
-	return rq.changeDrains(file, func(v sight.View, r *services.Record) (services.DrainChange, []store.Step, error) {
+	return rq.changeDrains(file, func(v visible.View, r *services.Record) (services.DrainChange, []store.Step, error) {
 		change := r.Drains().Add(added)
 		if err := r.CheckDrainable(); err != nil {
 			return change, nil, otherError(http.StatusConflict, err.Error())
@@ -79,7 +79,7 @@ func (rq *request) undrainInstance() error {
 		return q.err
 	}
 
-	return rq.changeDrains(file, func(_ sight.View, r *services.Record) (services.DrainChange, []store.Step, error) {
+	return rq.changeDrains(file, func(_ visible.View, r *services.Record) (services.DrainChange, []store.Step, error) {
 		change := end(r.Drains(), host)
 		if len(change.Ended) == 0 { // The check records the outcome under the request's id.
 			return change, []store.Step{{Kind: store.Check, Path: ctl.Drained + file, Rev: r.DrainMark.Rev}}, nil
@@ -141,15 +141,15 @@ func (rq *request) changeDrains(file string, plan drainPlanner) error {
 
 // viewBeforeWrite returns the present state as the sender sees it. If an earlier attempt with the request's
 // id has been applied, it returns the state before that attempt, so that both get the same answer.
-func (rq *request) viewBeforeWrite() (sight.View, error) {
+func (rq *request) viewBeforeWrite() (visible.View, error) {
 	if err := rq.syncUnless(false); err != nil {
-		return sight.View{}, err
+		return visible.View{}, err
 	}
 	v := rq.cfg.Store.View()
 	if first, isRepeated := rq.cfg.Store.Outcome(rq.write.ID.Key); isRepeated {
 		var err error
 		if v, err = rq.cfg.Store.At(first.Rev - 1); err != nil {
-			return sight.View{}, api.ErrOutcomeUnknown
+			return visible.View{}, api.ErrOutcomeUnknown
 		}
 	}
 	return rq.visible(v), nil

@@ -10,7 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // reasonsOf returns the reasons of some drains, with a space between them.

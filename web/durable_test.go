@@ -11,9 +11,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

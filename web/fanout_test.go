@@ -20,7 +20,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
@@ -181,7 +181,7 @@ func TestWatchesWaitForDisksTogether(t *testing.T) {
 			assert.Equal(t, nil, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			said[i], leave[i] = make(chan string, 99), cancel
-			w := watchStream{period: usualBeat, Server: s, changes: sight.NewChanges(watch, g, nil), sent: watchPosition{rev: saved}}
+			w := watchStream{period: usualBeat, Server: s, changes: visible.NewChanges(watch, g, nil), sent: watchPosition{rev: saved}}
 			go w.run(ctx, frames{write: func(p []byte) error { said[i] <- string(p); return nil }})
 			synctest.Wait()
 		}

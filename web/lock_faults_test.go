@@ -18,9 +18,9 @@ import (
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/virtual"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/lockqueue"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )

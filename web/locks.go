@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/lockqueue"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -386,7 +386,7 @@ func placeOf(v store.View, lock, file string) (own ctl.Place, blockers []ctl.Pla
 }
 
 // queueOf returns the places in the queue of a lock, the holder's first.
-func queueOf(v sight.View, lock string) (queue []place) {
+func queueOf(v visible.View, lock string) (queue []place) {
 	names, err := v.Entries(lock, 0)
 	if err != nil {
 		return nil // there is no such directory
@@ -408,7 +408,7 @@ func queueOf(v sight.View, lock string) (queue []place) {
 }
 
 // sessionOfFile returns the name of the session that a file belongs to, or "".
-func sessionOfFile(v sight.View, file string) string {
+func sessionOfFile(v visible.View, file string) string {
 	link, _ := v.Get(ctl.Links + file)
 	return ctl.SessionOfLink(string(link))
 }
@@ -439,7 +439,7 @@ type lockQueue struct {
 
 // getLock sends the holders of a lock, and the queue.
 func (rq *request) getLock() error {
-	path, queue, err := rq.readQueue(func(_ sight.View, first *store.File) int64 { return first.Rev })
+	path, queue, err := rq.readQueue(func(_ visible.View, first *store.File) int64 { return first.Rev })
 	if err != nil {
 		return err
 	}
@@ -468,7 +468,7 @@ type election struct {
 // getElection sends the leader of an election. A file without a session is not a candidate, and there is
 // no leader while such a file is first in the queue.
 func (rq *request) getElection() error {
-	path, queue, err := rq.readQueue(func(v sight.View, first *store.File) int64 {
+	path, queue, err := rq.readQueue(func(v visible.View, first *store.File) int64 {
 		if sessionOfFile(v, first.Path) == "" {
 			return 0
 		}
@@ -490,7 +490,7 @@ func (rq *request) getElection() error {
 }
 
 // holderToken returns the token of a queue's holder, or 0 for none. first is the queue's first file in v.
-type holderToken func(v sight.View, first *store.File) int64
+type holderToken func(v visible.View, first *store.File) int64
 
 // readQueue reads the queue of a lock. With the parameters wait and token, it waits until the
 // holder has another token; 0 stands for no holder.
@@ -513,12 +513,12 @@ func (rq *request) readQueue(tokenOf holderToken) (path string, queue []place, e
 // returns the state at that moment.
 func (rq *request) awaitHolder(
 	lock string, tokenOf holderToken, known int64, wait time.Duration,
-) (sight.View, error) {
+) (visible.View, error) {
 	places, err := store.CompileGlob(lock + "/*")
 	if err != nil {
-		return sight.View{}, err
+		return visible.View{}, err
 	}
-	return rq.awaitVisible(lock, places.String(), wait, func(v sight.View) bool {
+	return rq.awaitVisible(lock, places.String(), wait, func(v visible.View) bool {
 		holder := int64(0)
 		v.EndingWith(rq.ctx).Place(places, 0, func(f *store.File) bool { holder = tokenOf(v, f); return false })
 		return holder != known

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

@@ -6,20 +6,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/api/load"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/internal/load"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
-	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/proto/verbs"
 	"github.com/ha/doozer/store"
 )
 
 // This file lists the metrics. doc/prometheus/metrics.txt has the same list, for the tests of alerts and
 // for readers. A counter's series exists even while it is 0, so that Prometheus sees the first error as
-// an increase. Add a new counter to server/tally first.
+// an increase. Add a new counter to internal/api/tally first.
 
 // nodeMetrics sends the metrics of the node and its clients.
 func (s *Server) nodeMetrics(to metrics, st *proto.Status) {

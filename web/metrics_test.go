@@ -19,9 +19,9 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/ha/doozer/internal/api/apitest"
+	"github.com/ha/doozer/internal/api/tally"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

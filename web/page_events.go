@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/store"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
@@ -131,7 +131,7 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	}
 
 	st.out.addEvent("reset", "", 0)
-	v, sent := sight.New(ctx, all, st.user), 0
+	v, sent := visible.New(ctx, all, st.user), 0
 	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
 		listed := newStreamFile(one)
 		listed.addTime(all)
@@ -212,7 +212,7 @@ func (st *stream) fillBatch(b *batch, w *store.Watch, buf []store.Event) ([]stor
 		if st.who.User() != st.user {
 			return nil, errRights
 		}
-		b.addEvents(sight.Events(st.user, allFiles, events))
+		b.addEvents(visible.Events(st.user, allFiles, events))
 		clear(events) // releases the values
 	}
 	return buf, nil

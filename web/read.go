@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/servingtime"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -41,14 +43,14 @@ func (rq *request) getFile() error {
 // awaitNewer waits until the file at path has a higher revision than the client knows, or was deleted.
 // The argument newer is the revision that the client knows, or 0 if the file did not exist. awaitNewer
 // returns the store's state at that moment, or when the time is over.
-func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (sight.View, error) {
+func (rq *request) awaitNewer(path string, newer int64, wait time.Duration) (visible.View, error) {
 	if err := cmp.Or(api.CheckKnownRev(rq.cfg.Store.View(), path, newer), rq.checkReached(rq.ctx, newer)); err != nil {
-		return sight.View{}, err
+		return visible.View{}, err
 	}
 	// If a recovery has dropped the client's revision, even an older value is new to the client.
 	isUndone := api.CheckSeen(rq.cfg.Store.View(), newer) != nil
 	var rev int64
-	v, err := rq.awaitVisible(path, path, wait, func(v sight.View) bool {
+	v, err := rq.awaitVisible(path, path, wait, func(v visible.View) bool {
 		_, rev = v.Get(path)
 		return rev > newer || isUndone || rev == store.Dir || rev == store.Missing && newer > 0
 	})
@@ -77,7 +79,7 @@ type entry struct {
 }
 
 // getDir sends the entries of a directory whose names follow the name in the argument "after".
-func (rq *request) getDir(v sight.View, path, after string, limit int) error {
+func (rq *request) getDir(v visible.View, path, after string, limit int) error {
 	if err := rq.acquireList(); err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (rq *request) getDir(v sight.View, path, after string, limit int) error {
 	return rq.sendFound(v, d)
 }
 
-func newEntry(v sight.View, dir, name string) entry {
+func newEntry(v visible.View, dir, name string) entry {
 	if dir != "/" {
 		dir += "/"
 	}
@@ -157,7 +159,7 @@ func (rq *request) serveWalk() error {
 
 // collectFiles returns the first files of a search: at most limit, and none after the one that
 // exceeds maxAnswer. convert returns a file for the answer, and the bytes of its value in there.
-func collectFiles[F any](v sight.View, s store.Search, limit int, convert func(*store.File) (F, int)) walkPart[F] {
+func collectFiles[F any](v visible.View, s store.Search, limit int, convert func(*store.File) (F, int)) walkPart[F] {
 	part, size, last := walkPart[F]{Rev: v.Applied(), Files: []F{}}, 0, ""
 	v.Search(s, func(f *store.File) bool {
 		if len(part.Files) == limit || size > maxAnswer {
@@ -185,4 +187,32 @@ func (rq *request) serveLastChange() error {
 		return err
 	}
 	return rq.send(map[string]int64{"rev": rev})
+}
+
+// lifetimesFor returns the TTLs of the files that a request has found in a view. In a read of the past,
+// a file has time left only if that version is still the present one.
+func (rq *request) lifetimesFor(q *query, v visible.View) *servingtime.Lifetimes {
+	if q.values.Has("rev") || q.values.Has("at") {
+		v = rq.visible(rq.cfg.Store.View())
+	}
+	return v.Lifetimes(rq.cfg.Node.Now())
+}
+
+// setLifetimeHeaders sets the headers of a file that has a TTL.
+func setLifetimeHeaders(h http.Header, l servingtime.Lifetime) {
+	if l.Whole > 0 {
+		h.Set("Doozer-Lifetime", formatSeconds(l.Whole))
+		h.Set("Doozer-Time-Left", formatSeconds(l.Left))
+	}
+}
+
+// formatSeconds returns a time in seconds, to the millisecond.
+func formatSeconds(d time.Duration) string {
+	return strconv.FormatFloat(float64(d.Milliseconds())/1000, 'f', -1, 64)
+}
+
+// listedFile is a file in a list, with the beginning of its value.
+type listedFile struct {
+	file
+	servingtime.LifetimeJSON
 }

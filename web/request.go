@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -96,7 +96,7 @@ var errSearchEnded = badRequest("the client has closed its side of the connectio
 
 // searchError returns errSearchEnded if a search in v was aborted, and otherwise err, the search's own
 // result.
-func searchError(v sight.View, err error) error {
+func searchError(v visible.View, err error) error {
 	if v.GaveUp() {
 		return errSearchEnded
 	}
@@ -105,7 +105,7 @@ func searchError(v sight.View, err error) error {
 
 // sendFound sends answer, the result of a search in v. If the search was aborted, the result is
 // incomplete, and sendFound returns errSearchEnded instead.
-func (rq *request) sendFound(v sight.View, answer any) error {
+func (rq *request) sendFound(v visible.View, answer any) error {
 	if v.GaveUp() {
 		return errSearchEnded
 	}
@@ -113,15 +113,15 @@ func (rq *request) sendFound(v sight.View, answer any) error {
 }
 
 // visible returns a view as the sender sees it, by the present rules.
-func (rq *request) visible(v store.View) sight.View { return sight.New(rq.ctx, v, rq.who.User()) }
+func (rq *request) visible(v store.View) visible.View { return visible.New(rq.ctx, v, rq.who.User()) }
 
 // searched is like visible, for an endpoint that searches many files, and answers with sendFound. The
 // searches end soon after the client has left.
-func (rq *request) searched(v store.View) sight.View { return rq.endingWithClient(rq.visible(v)) }
+func (rq *request) searched(v store.View) visible.View { return rq.endingWithClient(rq.visible(v)) }
 
 // endingWithClient returns a view whose searches end soon after the client has left. Once hasLeft has sent
 // status 200, no error can follow, so a search among hidden files then also goes on for a half-closed client.
-func (rq *request) endingWithClient(v sight.View) sight.View {
+func (rq *request) endingWithClient(v visible.View) visible.View {
 	return v.EndingIf(func() bool {
 		hasLeft := rq.hasLeft()
 		if rq.hasBegun {

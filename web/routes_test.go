@@ -18,8 +18,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 	"github.com/ha/doozer/store"

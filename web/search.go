@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
@@ -58,7 +58,7 @@ func (rq *request) serveSearch() error {
 
 // searchValues returns up to limit matches. It also stops after maxSearchWork, or when ctx ends.
 // Next is set if it has not examined all files.
-func searchValues(ctx context.Context, v sight.View, s store.Search, text string, limit int) walkPart[match] {
+func searchValues(ctx context.Context, v visible.View, s store.Search, text string, limit int) walkPart[match] {
 	part := walkPart[match]{Rev: v.Applied(), Files: []match{}}
 	sought := appendFolded(nil, []byte(text))
 	var folded []byte

@@ -11,7 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
 )
@@ -55,7 +55,7 @@ func TestLongSearchStallsNoWrite(t *testing.T) {
 		}
 		parts := make(chan walkPart[match], 1)
 		search := func(after string) {
-			v := sight.New(t.Context(), w.View(), nil)
+			v := visible.New(t.Context(), w.View(), nil)
 			parts <- searchValues(t.Context(), v, store.Search{Glob: allFiles, After: after}, "needle", 1)
 		}
 

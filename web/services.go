@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -90,7 +91,7 @@ func cutTexts(s *services.Status) {
 }
 
 // setMarkAges tells the records that were read from v how much of the TTLs in their drain marks has passed.
-func (rq *request) setMarkAges(v sight.View, records services.Records) {
+func (rq *request) setMarkAges(v visible.View, records services.Records) {
 	now := rq.cfg.Node.Now()
 	lifetimes := v.Lifetimes(now)
 	for _, r := range records {
@@ -104,15 +105,15 @@ func (rq *request) setMarkAges(v sight.View, records services.Records) {
 // viewOfInstances returns the present state as the sender sees it, once the files of the instances below
 // dir are durable. Even if local is true, it does not fall back to an older durable state: the page asks
 // once for each change that its stream announces, and would miss that change.
-func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
+func (rq *request) viewOfInstances(dir string, local bool) (visible.View, error) {
 	began := time.Now()
 	if err := rq.syncUnless(local); err != nil {
-		return sight.View{}, err
+		return visible.View{}, err
 	}
 	all := rq.cfg.Store.View()
 	for _, top := range services.RecordDirs() {
 		if _, err := rq.durable.AwaitView(rq.ctx, all, top+dir, began); err != nil {
-			return sight.View{}, err
+			return visible.View{}, err
 		}
 	}
 	return rq.searched(all), rq.acquireList()
@@ -120,7 +121,7 @@ func (rq *request) viewOfInstances(dir string, local bool) (sight.View, error) {
 
 // ownerOfSession returns the label of a session, or else its name. It returns "" if there is no
 // such session. The name can be any text.
-func ownerOfSession(v sight.View, name string) string {
+func ownerOfSession(v visible.View, name string) string {
 	if name == "" || strings.Contains(name, "/") {
 		return ""
 	}
@@ -129,4 +130,61 @@ func ownerOfSession(v sight.View, name string) string {
 		return ""
 	}
 	return cmp.Or(ctl.ParseSession(string(text)).Label, name)
+}
+
+// listGone returns the instances that have left dir. An empty tag selects all of them.
+func (rq *request) listGone(v visible.View, dir, tag string) *proto.GoneList {
+	q := past.GoneQuery{Path: dir, Now: rq.cfg.Node.Now()}
+	if tag != "" {
+		q.Tags = []string{tag}
+	}
+	return rq.cfg.Past.GoneInstances(v, q)
+}
+
+// targetGroup is an instance of a service, in the form of Prometheus' HTTP service discovery.
+type targetGroup struct {
+	Targets []string          `json:"targets"`
+	Labels  map[string]string `json:"labels"`
+}
+
+// servePrometheusSD serves the registered instances of all services, or of one service. It reads
+// this node's memory: Prometheus asks again soon, and the list is still useful when the majority of
+// the members is gone.
+func (rq *request) servePrometheusSD() error {
+	q := rq.parseQuery("dir", "service")
+	dir, service := cmp.Or(q.values.Get("dir"), services.DefaultDir), q.values.Get("service")
+	if _, err := services.Glob(dir); err != nil {
+		q.fail("dir: %v", err)
+	}
+	if q.err != nil {
+		return q.err
+	}
+
+	all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
+	if err != nil {
+		return err
+	}
+
+	v, groups := rq.searched(all), []targetGroup{}
+	files := services.Files(v, dir)
+	if service != "" {
+		files = services.FilesOf(v, dir, service)
+	}
+
+	for f := range files {
+		if f.Err == nil {
+			groups = append(groups, newTargetGroup(f))
+		}
+	}
+	return rq.sendFound(v, groups)
+}
+
+// newTargetGroup returns the target group of an instance. Its label for tags has commas around each
+// tag, so that a pattern such as .*,eu,.* finds the tag eu.
+func newTargetGroup(f services.File) targetGroup {
+	labels := map[string]string{"__meta_doozer_service": f.Service, "__meta_doozer_instance": f.ID}
+	if len(f.Instance.Tags) > 0 {
+		labels["__meta_doozer_tags"] = "," + strings.Join(f.Instance.Tags, ",") + ","
+	}
+	return targetGroup{[]string{f.Instance.String()}, labels}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/store"
 )
 

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/balance"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -39,7 +39,7 @@ type sharedStream struct {
 	ended int // the number of watches that have ended
 }
 
-// sharedWatch is a watch of a sharedStream. It is a sight.Receiver.
+// sharedWatch is a watch of a sharedStream. It is a visible.Receiver.
 type sharedWatch struct {
 	stream  *sharedStream
 	index   int // the watch's index in the request's list
@@ -47,9 +47,9 @@ type sharedWatch struct {
 	awaited atomic.Int64 // the revision of the change that waits for the disks, or 0
 
 	// stream.mu protects the following fields.
-	changes *sight.Changes // nil before the watch begins, and after its end
-	sent    watchPosition  // the position after the last change that was sent
-	isDue   bool           // the watch must send its position once it has no backlog
+	changes *visible.Changes // nil before the watch begins, and after its end
+	sent    watchPosition    // the position after the last change that was sent
+	isDue   bool             // the watch must send its position once it has no backlog
 
 	// mayLeave is true if the watch has sent its resume position, or has ended, since the node began to
 	// move the client to another node (SendAway).
@@ -310,7 +310,7 @@ func (w *sharedWatch) noteNoBacklog() {
 	}
 }
 
-// AwaitShown implements sight.Receiver.
+// AwaitShown implements visible.Receiver.
 func (w *sharedWatch) AwaitShown(ctx context.Context, ev *store.Event) error {
 	st := w.stream
 	defer w.awaited.Store(0)
@@ -324,7 +324,7 @@ func (w *sharedWatch) AwaitShown(ctx context.Context, ev *store.Event) error {
 	return nil
 }
 
-// Flush implements sight.Receiver.
+// Flush implements visible.Receiver.
 func (w *sharedWatch) Flush() error {
 	st := w.stream
 	st.keepPositions()
@@ -333,7 +333,7 @@ func (w *sharedWatch) Flush() error {
 	return st.out.flush()
 }
 
-// Idle implements sight.Receiver.
+// Idle implements visible.Receiver.
 func (w *sharedWatch) Idle() (wake <-chan time.Time, err error) {
 	st := w.stream
 	st.mu.Lock()

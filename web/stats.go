@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/api/verbs"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/server/tally"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // /v1/stats has samples of the last five minutes.

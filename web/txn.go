@@ -10,7 +10,7 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/past"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -28,7 +28,7 @@ type undoSource struct {
 }
 
 // view returns the state of a revision for reads of a path or a glob, if check allows them.
-func (s *undoSource) view(path string, at int64, check func(sight.View) error) (sight.View, error) {
+func (s *undoSource) view(path string, at int64, check func(visible.View) error) (visible.View, error) {
 	all := s.rq.cfg.Store.View()
 	err := cmp.Or(s.rq.ctx.Err(), check(s.rq.visible(all)))
 	if err == nil {
@@ -42,7 +42,7 @@ func (s *undoSource) RevOf(_ context.Context, path string, at int64) (int64, err
 	if at == 0 { // No file exists at revision 0.
 		return store.Missing, nil
 	}
-	v, err := s.view(path, at, func(v sight.View) error { return v.CheckPath(path) })
+	v, err := s.view(path, at, func(v visible.View) error { return v.CheckPath(path) })
 	if err != nil {
 		return 0, err
 	}
@@ -60,7 +60,7 @@ func (s *undoSource) Files(_ context.Context, glob string, at int64) (undo.Tree,
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.view(glob, at, func(v sight.View) error { return v.CheckGlob(g) })
+	v, err := s.view(glob, at, func(v visible.View) error { return v.CheckGlob(g) })
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (s *undoSource) readLog(now store.View, g store.Glob, before int64, isFirst
 	if _, isFile := g.Path(); isFirst && !isFile {
 		if events, ok := now.FewChanges(g, before); ok {
 			log := now.Log(g, store.Glob{}, 0, 1, 1) // an empty log, which has the field First
-			log.Events = sight.Events(s.rq.who.User(), g, events)
+			log.Events = visible.Events(s.rq.who.User(), g, events)
 			return log
 		}
 	}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

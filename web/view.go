@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -24,15 +24,15 @@ const journalMax = 25 * time.Second
 
 // viewOfPath returns the state of the store that the URL parameters select, for a request about a file
 // or a directory: see selectView.
-func (rq *request) viewOfPath(q *query, path string) (sight.View, error) {
-	return rq.selectView(q, path, func(v sight.View) error { return v.CheckPath(path) })
+func (rq *request) viewOfPath(q *query, path string) (visible.View, error) {
+	return rq.selectView(q, path, func(v visible.View) error { return v.CheckPath(path) })
 }
 
 // viewOfGlob returns the state of the store that the URL parameters select, for a request about the
 // files that match g: see selectView. The answer can be large, so viewOfGlob also waits for a permit
 // from acquireList. Searches in the view end as those of request.searched do.
-func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
-	v, err := rq.selectView(q, g.String(), func(v sight.View) error { return v.CheckGlob(g) })
+func (rq *request) viewOfGlob(q *query, g store.Glob) (visible.View, error) {
+	v, err := rq.selectView(q, g.String(), func(v visible.View) error { return v.CheckGlob(g) })
 	if err != nil {
 		return v, err
 	}
@@ -43,7 +43,7 @@ func (rq *request) viewOfGlob(q *query, g store.Glob) (sight.View, error) {
 // selects a revision in the history. "at" selects a revision or a time, also if only the journal has it.
 // The default is the current state: see presentView. path is the file, or the glob of the files, that
 // the request is about. check returns an error if the sender may read none of them.
-func (rq *request) selectView(q *query, path string, check func(sight.View) error) (sight.View, error) {
+func (rq *request) selectView(q *query, path string, check func(visible.View) error) (visible.View, error) {
 	rev, local := q.number("rev"), q.flag("local")
 	pastRev, pastTime := q.moment(rq.cfg.Node.Now())
 
@@ -61,7 +61,7 @@ func (rq *request) selectView(q *query, path string, check func(sight.View) erro
 		all, err = rq.presentView(path, local)
 	}
 	if err != nil {
-		return sight.View{}, err
+		return visible.View{}, err
 	}
 
 	v := rq.visible(all)
@@ -157,7 +157,7 @@ func (s *Server) checkReached(ctx context.Context, rev int64) error {
 // awaitVisible serves a long poll of path. It calls done with the sender's view of the store, and again
 // after changes of files that match glob, until done returns true or the timeout (most) expires. Once it
 // has to wait, the request counts toward the limit on watches.
-func (rq *request) awaitVisible(path, glob string, most time.Duration, done func(sight.View) bool) (sight.View, error) {
+func (rq *request) awaitVisible(path, glob string, most time.Duration, done func(visible.View) bool) (visible.View, error) {
 	rq.allowWait(most)
 	var refused error
 	last, err := rq.awaitFiles(glob, most, func(v store.View) bool {

@@ -16,9 +16,9 @@ import (
 
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // Waiting answers at the page's address while the node has no tree yet. Such a node is alive, but

@@ -9,8 +9,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 )

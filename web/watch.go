@@ -11,10 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/ha/doozer/internal/balance"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -181,11 +182,11 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 }
 
 // watchStream sends the changes of a watch that the client may see, one event for each. It omits no
-// change and sends none twice. It is a sight.Receiver.
+// change and sends none twice. It is a visible.Receiver.
 type watchStream struct {
 	*Server
-	changes *sight.Changes // the changes that the client may see
-	sent    watchPosition  // position after the last change that the client has
+	changes *visible.Changes // the changes that the client may see
+	sent    watchPosition    // position after the last change that the client has
 	out     frames
 	client  *balance.Client
 
@@ -254,7 +255,7 @@ func (w *watchStream) addChange(ev *store.Event) {
 }
 
 // positionAfter returns the position after the change that was last received from a watch.
-func positionAfter(ev *store.Event, from *sight.Changes) watchPosition {
+func positionAfter(ev *store.Event, from *visible.Changes) watchPosition {
 	p := watchPosition{rev: ev.Seqn}
 	if ev.More {
 		p.rev--
@@ -274,7 +275,7 @@ func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, in
 	out.addChange(kind, id, index, data)
 }
 
-// AwaitShown implements sight.Receiver. It waits until the client may see ev, which can require that ev
+// AwaitShown implements visible.Receiver. It waits until the client may see ev, which can require that ev
 // is durable. Meanwhile it sends heartbeats.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	var beatAt time.Time
@@ -298,10 +299,10 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	return nil
 }
 
-// Flush implements sight.Receiver.
+// Flush implements visible.Receiver.
 func (w *watchStream) Flush() error { return w.out.flush() }
 
-// Idle implements sight.Receiver. If a heartbeat is due, it sends one, which advances the client's
+// Idle implements visible.Receiver. If a heartbeat is due, it sends one, which advances the client's
 // position past the revisions that had no change for this watch. After SendAway, the stream ends with
 // such a heartbeat, because the history of the client's next node may not reach back to an older
 // position.
@@ -401,4 +402,66 @@ func parsePosition(id string) (watchPosition, error) {
 		return watchPosition{}, badRequest("Last-Event-ID is %.40q, which is not a valid event id", id)
 	}
 	return p, nil
+}
+
+// watchSpec is a watch as a client asks for it, alone or as part of a shared stream.
+type watchSpec struct {
+	glob  store.Glob
+	after watchPosition
+	seen  int64 // the latest change that the client has; no watch continues if a recovery dropped it
+
+	endsWithRights bool
+}
+
+// parseUntil reports whether text, the value of the header or JSON key name, asks that a watch ends when
+// the user's permissions change.
+func parseUntil(name, text string) (endsWithRights bool, err error) {
+	if text != "" && text != "rights-change" {
+		return false, badRequest("%s is %.40q, and can only be rights-change", name, text)
+	}
+	return text != "", nil
+}
+
+// openWatch begins a watch. It waits some seconds for a position that this node has not reached.
+// Unless it fails, the caller has to call release.
+func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpec) (
+	changes *visible.Changes, release func(), err error,
+) {
+	if !who.User().MaySearch(spec.glob) {
+		return nil, nil, rights.ErrDenied
+	}
+	if err := s.checkReached(ctx, max(spec.after.rev, spec.after.rules)); err != nil {
+		return nil, nil, err
+	}
+	if err := api.CheckSeen(s.cfg.Store.View(), spec.seen); err != nil {
+		return nil, nil, err
+	}
+
+	first := spec.after.rev + 1
+	watch, err := api.Watch(s.cfg.Store, spec.glob, first)
+	if err != nil {
+		return nil, nil, err
+	}
+	changes = visible.NewChanges(watch, spec.glob, who)
+	changes.SkipReceived(first, spec.after.part, s.userAt(who, spec.after))
+	if spec.endsWithRights {
+		if err := changes.EndWithRights(s.cfg.Store, first); err != nil {
+			watch.Close()
+			return nil, nil, err
+		}
+	}
+	return changes, watch.Close, nil
+}
+
+// userAt returns the permissions that the user had when a watch reached position p, or the current
+// permissions if the history lacks those. They are needed to resume, because p.part counts only the
+// changes that the user could see.
+func (s *Server) userAt(who *rights.Login, p watchPosition) *rights.User {
+	if p.rules > 0 {
+		v, err := s.cfg.Store.At(max(p.rules, p.rev+1))
+		if u := rights.UserIn(v, who.Name()); err == nil && u.LatestRev() == p.rules {
+			return u
+		}
+	}
+	return who.User()
 }

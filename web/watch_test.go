@@ -13,7 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -93,7 +93,7 @@ func TestQuietWatchKnowsItsPlace(t *testing.T) {
 		f := watchStream{
 			period:  usualBeat,
 			Server:  &Server{cfg: configOf(w.Store), limits: fewStreams(1)},
-			changes: sight.NewChanges(changes, g, nil),
+			changes: visible.NewChanges(changes, g, nil),
 			out: frames{write: func(p []byte) error {
 				said = append(said, string(p))
 				return nil
@@ -132,7 +132,7 @@ func TestWatchTooLate(t *testing.T) {
 	f := watchStream{
 		period:  usualBeat,
 		Server:  &Server{cfg: configOf(w.Store), limits: fewStreams(1)},
-		changes: sight.NewChanges(changes, all, nil),
+		changes: visible.NewChanges(changes, all, nil),
 		out: frames{write: func(p []byte) error {
 			for range 300 { // meanwhile the history moves past the client
 				w.set("/x", "")

@@ -15,8 +15,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api/apitest"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"

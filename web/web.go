@@ -15,17 +15,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
+	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/internal/lockqueue"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
-	"github.com/ha/doozer/server/tally"
 	"github.com/ha/doozer/store"
 )
 

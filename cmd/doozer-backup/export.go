@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

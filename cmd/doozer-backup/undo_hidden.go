@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/journal"

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 // This file limits connections and calls in the same way as a node's own port: see api.Limits. A

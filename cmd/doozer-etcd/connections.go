@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/sys/socket"
 	"github.com/ha/doozer/internal/sys/tlsversion"
 	"github.com/ha/doozer/internal/sys/wait"

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 // This file reports the load of etcd's clients to the node that has started this program.

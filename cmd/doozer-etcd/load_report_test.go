@@ -17,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"

@@ -19,8 +19,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/internal/sys/ownhosts"
 )
 

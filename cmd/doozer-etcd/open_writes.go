@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 // These constants limit the bytes of writes in flight. All clients of one user share one connection to

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 )
 
 func TestOpenWrites(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
 )
 

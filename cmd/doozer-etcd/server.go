@@ -28,7 +28,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/notify"
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/api/audit"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/wait"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/etcdchild"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // The command connects through a load balancer, which then passes each probe to a node that hangs.

@@ -22,12 +22,12 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 const failoverSecret = "the-secret-of-this-cluster"

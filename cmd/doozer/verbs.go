@@ -23,7 +23,7 @@
 //     testdata/cluster, and runs as TestCluster/<name>. Tests that run no command line lie in the
 //     verb's package. Also add a line to failoverCommands in failover_test.go.
 //
-// A new verb of the protocol is another matter: see internal/api/verbs.
+// A new verb of the protocol is another matter: see proto/verbs.
 
 package main
 

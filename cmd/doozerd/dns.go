@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/internal/dnsserver"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // dnsOptions are the settings of the DNS server. There is none if Addr is empty.

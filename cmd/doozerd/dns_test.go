@@ -6,8 +6,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // DNS shows services to everyone, so it takes a confirmation where not everyone may read.

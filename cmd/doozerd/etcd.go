@@ -13,10 +13,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ha/doozer/cmd/internal/etcdchild"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 // etcdOptions are the settings of the port that serves etcd's API. The port is off if addr is empty.

@@ -27,7 +27,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/quantity"

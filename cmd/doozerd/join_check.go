@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/proto/access"
 )
 
 // checkPlan returns all reasons why a planned node could not start.

@@ -27,11 +27,11 @@ import (
 	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

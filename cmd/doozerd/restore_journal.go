@@ -18,10 +18,10 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

@@ -19,10 +19,10 @@
 //
 // Some rules for both kinds of request have another place:
 //
-//   - Package internal/origin says who made a change, and when. Nodes need that for their own changes,
+//   - Package internal/meta/origin says who made a change, and when. Nodes need that for their own changes,
 //     and clients decode it.
 //   - Package internal/rights says what a user may see and change.
-//   - Package internal/durable knows which revision is on disk, and which writes need that.
+//   - Package internal/api/durable knows which revision is on disk, and which writes need that.
 //   - The gates in peer/gates.go refuse or park a write before the members agree on it.
 //
 // # Decisions, not waiting

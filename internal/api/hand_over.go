@@ -25,7 +25,9 @@ import (
 type HandOver struct {
 	expected atomic.Bool // the node has begun to shut down
 	begun    atomic.Bool // Run was called
-	hurried  atomic.Bool // the result of pace.isHurried for the TCP clients
+	// hurried says that more TCP clients are moving than the other nodes can take, so they must spread their
+	// reconnects.
+	hurried atomic.Bool
 
 	mu                   sync.Mutex
 	serial               int // the number of clients that were ever added

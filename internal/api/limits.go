@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/balance"
+	"github.com/ha/doozer/internal/api/balance"
 	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 )

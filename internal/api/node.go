@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/ha/doozer/internal/audit"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

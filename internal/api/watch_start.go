@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/api/audit"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // newGrowthBench builds the programs, and returns a benchmark of them.

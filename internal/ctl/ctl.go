@@ -35,7 +35,7 @@ const (
 	// revision at which it was replaced: see package leases.
 	LeaseHistory = Dir + "/lease-history"
 	// Served records how long the cluster has been serving since certain revisions. TTLs are measured by
-	// it: see package served.
+	// it: see package servingtime.
 	Served = Dir + "/served"
 	// Format has the mutation format that all nodes support, and the next format while the cluster
 	// prepares to switch to it: see FormatNumbers.

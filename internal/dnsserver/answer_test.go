@@ -11,7 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/miekg/dns"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // zoneOf returns the zone doozer with instances, whose files are given as "<service>/<id> <value>".

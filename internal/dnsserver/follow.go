@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
@@ -159,11 +159,11 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 
 // visible returns the part of the tree v that DNS may show. It reads the user's permissions from the
 // view rules, which may be newer than v.
-func (s *Server) visible(ctx context.Context, v, rules store.View) sight.View {
+func (s *Server) visible(ctx context.Context, v, rules store.View) visible.View {
 	if s.user == "" {
-		return sight.New(ctx, v, nil)
+		return visible.New(ctx, v, nil)
 	}
-	return sight.New(ctx, v, rights.UserIn(rules, s.user))
+	return visible.New(ctx, v, rights.UserIn(rules, s.user))
 }
 
 // publish replaces the zone, and logs the instances that have become unusable.

@@ -13,7 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/miekg/dns"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/store"
 )
 

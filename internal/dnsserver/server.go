@@ -23,8 +23,8 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/store"

@@ -18,8 +18,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/store"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // ttl is how long a resolver may keep an answer, in seconds. It also applies to the answer that a

@@ -5,7 +5,7 @@
 //  2. Write a method of Facts that returns its Finding, or the zero Finding, and call it in Assess.
 //     lookups.go is a short model. Add a row to situations in health_test.go.
 //  3. A new fact about a node is a field of proto.Status, set in peer/status.go. During a roll, some
-//     nodes leave it zero. If it reveals hidden files, clear it in HideStatus of internal/rights/sight.
+//     nodes leave it zero. If it reveals hidden files, clear it in HideStatus of internal/rights/visible.
 //  4. A finding blocks "doozer status -wait", and a new one halts "doozerd roll". If a faultless roll
 //     causes it, extend isExpected in cmd/doozerd/internal/roll/decide.go.
 //

@@ -6,7 +6,7 @@
 //   - child starts that program from doozerd, and talks to it.
 //   - status says how a journal is doing, and what "late" means.
 //
-// Next to them, package journal has the files on disk, internal/durable decides when a write may be
+// Next to them, package journal has the files on disk, internal/api/durable decides when a write may be
 // answered or shown, and peer/internal/recovery decides how a cluster continues from its journals.
 //
 // A node keeps its tree in memory, and another process writes the journal. So a failing disk can delay
@@ -24,7 +24,7 @@
 //
 //  1. The members agree on the write, and each node applies it to its store.
 //  2. The node of the client holds the answer back (server/durable.go: delayWriteLocked), if the write
-//     has to wait for the disks (internal/durable/writes.go: NeedOfWrite). TCP and HTTP share that
+//     has to wait for the disks (internal/api/durable/writes.go: NeedOfWrite). TCP and HTTP share that
 //     decision (internal/api/durable.go: BeginDiskWait).
 //  3. Each node sends the change to its writer (server/journal_feed.go: Send).
 //  4. The writer makes one record of each revision, and queues it (writer/change_queue.go: readWatch).
@@ -64,8 +64,8 @@
 // If no majority keeps up, the writes that wait for the disks fail after 10 s, in Go with ErrNotDurable
 // (internal/api/durable.go: LateError). They stay applied, and can still become durable. In the durable
 // mode, a linearizable read of such a change fails after 5 s with "no quorum" (server/shown.go:
-// delayReads) (internal/durable/shown.go: AwaitView). Both limits are fields of the Tracker
-// (internal/durable/tracker.go: New).
+// delayReads) (internal/api/durable/shown.go: AwaitView). Both limits are fields of the Tracker
+// (internal/api/durable/tracker.go: New).
 //
 // People learn of a slow disk in these ways:
 //

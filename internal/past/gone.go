@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/rights/sight"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -53,7 +53,7 @@ type goneService struct {
 
 // GoneInstances lists the instances that have left within the last day, and are not registered in a
 // view. It reads only the history, and never waits for the journal. The result is void if v.GaveUp().
-func (r *Reader) GoneInstances(v sight.View, q GoneQuery) *proto.GoneList {
+func (r *Reader) GoneInstances(v visible.View, q GoneQuery) *proto.GoneList {
 	begins := HistoryBegins(r.store.View())
 	list := &proto.GoneList{
 		Instances:     []proto.GoneInstance{},
@@ -103,7 +103,7 @@ func instancePathOf(file string) string {
 
 // findDepartures returns the last departure of each instance that a query selects. The service with
 // the latest departure comes first.
-func findDepartures(v sight.View, q GoneQuery) (found []*goneService) {
+func findDepartures(v visible.View, q GoneQuery) (found []*goneService) {
 	below, since := strings.TrimSuffix(q.Path, "/")+"/", q.Now.Add(-gonePeriod).UnixNano()
 	isWanted := func(file string) bool {
 		instance := instancePathOf(file)
@@ -137,13 +137,13 @@ func findDepartures(v sight.View, q GoneQuery) (found []*goneService) {
 
 // isRegistered reports whether a service instance has a file in v, either at its own path or in
 // ctl.Unhealthy. That is cheaper than reading a whole services.Record.
-func isRegistered(v sight.View, instance string) bool {
+func isRegistered(v visible.View, instance string) bool {
 	_, isListed := v.File(instance)
 	_, isUnlisted := v.File(ctl.Unhealthy + instance)
 	return isListed || isUnlisted
 }
 
-func hasUsableInstance(v sight.View, dir string) bool {
+func hasUsableInstance(v visible.View, dir string) bool {
 	names, err := v.EntriesAfter(dir, "")
 	if err != nil { // A directory disappears with its last file.
 		return false
@@ -175,12 +175,12 @@ func shareRows(all []*goneService, namedDir string, rows int) (chosen []departur
 
 // stateBefore returns the tree just before the departure. The departure is in the history of v, so
 // that state is, too.
-func (d departure) stateBefore(v sight.View) sight.View {
+func (d departure) stateBefore(v visible.View) visible.View {
 	before, _ := v.Before(d.rev)
 	return before
 }
 
-func (d departure) hadTags(v sight.View, tags []string) bool {
+func (d departure) hadTags(v visible.View, tags []string) bool {
 	if len(tags) == 0 {
 		return true
 	}
@@ -189,7 +189,7 @@ func (d departure) hadTags(v sight.View, tags []string) bool {
 }
 
 // describeInstance returns the instance as it was before the departure, and why it left.
-func (d departure) describeInstance(v sight.View) proto.GoneInstance {
+func (d departure) describeInstance(v visible.View) proto.GoneInstance {
 	before := d.stateBefore(v)
 	record := services.ReadRecord(before, d.path)
 	status, deleted := record.Status(), origin.Of(d.fields)
@@ -230,7 +230,7 @@ func explainEnding(g *proto.GoneInstance) string {
 
 // findSessionEnd returns the label of a session, or else its name, and the origin of the session's
 // end. The origin is zero if the session still lives in v, or if its end is before the history.
-func findSessionEnd(v sight.View, name string) (owner string, ended origin.Origin) {
+func findSessionEnd(v visible.View, name string) (owner string, ended origin.Origin) {
 	file := ctl.Sessions + "/" + name
 	// The name comes from a file in ctl.Links, which can hold any text.
 	if store.CheckPath(file) != nil || !store.IsSession(file) {

@@ -11,7 +11,7 @@ import (
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -24,7 +24,7 @@ func comeAndGo(n *pasttest.Node, at time.Time, instance string) {
 
 // listGone returns what a user learns at noon about the instances that have left a path.
 func listGone(t *testing.T, n *pasttest.Node, who *rights.User, path string) (lines []string, list *proto.GoneList) {
-	list = past.New(n.Store, nil).GoneInstances(sight.New(t.Context(), n.View(), who), past.GoneQuery{Path: path, Now: noon})
+	list = past.New(n.Store, nil).GoneInstances(visible.New(t.Context(), n.View(), who), past.GoneQuery{Path: path, Now: noon})
 	for _, g := range list.Instances {
 		lines = append(lines, fmt.Sprintf("%s/%s %s down=%t", g.Service, g.Instance, g.Address, g.ServiceDown))
 	}

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
 
@@ -21,7 +21,7 @@ func (r *Reader) LastChange(ctx context.Context, path string, who *rights.User) 
 	v := r.store.View()
 	s, err := newSubtree(path, who)
 	if err == nil {
-		err = sight.New(ctx, v, who).CheckPath(path)
+		err = visible.New(ctx, v, who).CheckPath(path)
 	}
 	if err != nil {
 		return 0, err
@@ -81,11 +81,11 @@ func (s deletionSearch) lastInJournal(ctx context.Context, after, upTo int64) (i
 		// The journal's change is a deletion, a change of hidden files, or a write whose deletion the
 		// journal lacks. It is the result only if a visible file has been deleted at or after its
 		// revision.
-		visible, err := s.hadOtherFiles(ctx, changed-1)
-		if err == nil && !visible {
-			visible, err = s.hadOtherFiles(ctx, changed)
+		had, err := s.hadOtherFiles(ctx, changed-1)
+		if err == nil && !had {
+			had, err = s.hadOtherFiles(ctx, changed)
 		}
-		if err != nil || visible {
+		if err != nil || had {
 			return changed, err
 		}
 		upTo = changed - 1
@@ -153,7 +153,7 @@ func (s subtree) lastInHistory(ctx context.Context, v store.View, after int64) (
 			}
 		}
 		for before := v.Applied() + 1; before > max(after, last)+1 && ctx.Err() == nil; {
-			log := sight.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, scanBatch)
+			log := visible.New(ctx, v, s.who).Log(g, store.Glob{}, before, 1, scanBatch)
 			if len(log.Events) > 0 {
 				last = max(last, log.Events[0].Seqn)
 			}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

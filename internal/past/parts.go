@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -37,7 +37,7 @@ func (r *Reader) Parts(ctx context.Context, rev int64, path string) iter.Seq2[Pa
 // Search calls fn for the files of the part that match a glob, and that a user may read, until fn
 // returns false. If ctx has ended, it may have left some out.
 func (p Part) Search(ctx context.Context, who *rights.User, g store.Glob, fn func(*store.File) bool) {
-	sight.New(ctx, p.View, who).EndingWith(ctx).Search(store.Search{Glob: g, After: p.after}, func(f *store.File) bool {
+	visible.New(ctx, p.View, who).EndingWith(ctx).Search(store.Search{Glob: g, After: p.after}, func(f *store.File) bool {
 		return isUpTo(f.Path, p.last) && fn(f)
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/internal/past/pasttest"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/rightstest"
-	"github.com/ha/doozer/internal/rights/sight"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/store"
@@ -42,7 +42,7 @@ func TestPartsAreTheWhole(t *testing.T) {
 		for _, glob := range shuffled(rnd, globs) {
 			g, who := store.MustCompileGlob(glob), []*rights.User{nil, user}[rnd.IntN(2)]
 			var want, got []string
-			sight.New(t.Context(), all, who).Search(store.Search{Glob: g}, describeInto(&want))
+			visible.New(t.Context(), all, who).Search(store.Search{Glob: g}, describeInto(&want))
 			for p, err := range r.Parts(t.Context(), rev, glob) {
 				assert.Equal(t, nil, err)
 				p.Search(t.Context(), who, g, describeInto(&got))

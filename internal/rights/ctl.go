@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

@@ -15,7 +15,7 @@
 // The last rule that matches a path decides. Without a match the user may do nothing there. Rules hold
 // outside of ctl.Dir; what users may do below it follows from the rules for other paths: see ctl.go.
 //
-// The tree looks to a user as if hidden files did not exist. Package sight has this view. It uses Below
+// The tree looks to a user as if hidden files did not exist. Package visible has this view. It uses Below
 // to skip whole directories. Searches through hidden files are throttled: they rest (sleep) for as long
 // as they have worked, and a user owes the rests that its searches have not taken. See Pace.
 //

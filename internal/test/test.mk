@@ -329,7 +329,7 @@ etcd-robustness:
 # So packages get one thread, except those that have few such timers and share much between threads.
 # With FOR_CI, the detector sees the short tests of the packages that start most goroutines, and whole programs.
 race: THREADED := ./proto ./server ./store
-race: CONCURRENT := ./peer ./client ./web ./internal/test/e2e ./internal/journaling/writer ./internal/durable ./internal/past
+race: CONCURRENT := ./peer ./client ./web ./internal/test/e2e ./internal/journaling/writer ./internal/api/durable ./internal/past
 race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' $(if $(FOR_CI),-short)
 race:
 	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 \

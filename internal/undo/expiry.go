@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 )
 
 // wouldHaveExpired reports whether a file would have expired by now without the changes that the undo

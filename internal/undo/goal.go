@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 )
 
 // Goal holds the present files of one root (Is), and the files that the root should have (Want).

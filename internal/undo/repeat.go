@@ -18,7 +18,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
 

@@ -1,5 +1,5 @@
 // Taking an instance out of rotation, and putting it back, as "doozer drain" and "undrain" do. The rules are in
-// internal/services/drain.go.
+// internal/meta/services/drain.go.
 
 import { ApiError } from "./api.js";
 import { confirmAction } from "./confirm.js";

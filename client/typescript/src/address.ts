@@ -1,4 +1,4 @@
-// Parses the value of a registered instance into its address. The rules are those of the Go package internal/services, and
+// Parses the value of a registered instance into its address. The rules are those of the Go package internal/meta/services, and
 // client/testdata/instances.json tests them for all languages.
 import { decode } from "./values.js";
 

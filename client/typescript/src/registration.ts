@@ -20,7 +20,7 @@ const links = "/ctl/link"; // The file /ctl/link/<path> names the session that o
 const unhealthy = "/ctl/unhealthy"; // The file /ctl/unhealthy/<path> says why the server at <path> is not listed.
 /**
  * The file /ctl/drained/<path> is the drain mark, by which an operator takes the server at <path> out of rotation. See
- * internal/services/drain.go.
+ * internal/meta/services/drain.go.
  */
 const drained = "/ctl/drained";
 /** A drained registration confirms the drain by beginning its file in /ctl/unhealthy with these words. */

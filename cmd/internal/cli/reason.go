@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 )
 
 // Reason is the flag -m of a verb that writes.

@@ -21,7 +21,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/proto/secure"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/load"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )

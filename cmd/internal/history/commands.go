@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )

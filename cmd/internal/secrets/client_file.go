@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

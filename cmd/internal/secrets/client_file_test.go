@@ -14,9 +14,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 )
 
 func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {

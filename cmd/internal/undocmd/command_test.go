@@ -20,7 +20,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/putfiles"
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/server"

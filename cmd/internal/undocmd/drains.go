@@ -9,7 +9,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 )

@@ -11,11 +11,11 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/api/apitest"
-	"github.com/ha/doozer/internal/audit"
+	"github.com/ha/doozer/internal/api/audit"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"

@@ -11,7 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"

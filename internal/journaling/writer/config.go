@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/journal"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/journaling/status"
 	journaling "github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/peer"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

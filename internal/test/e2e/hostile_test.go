@@ -13,8 +13,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/api/verbs"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/proto/verbs"
 )
 
 // maxGrowth limits how much hostile input may add to a node's memory, in MiB. It allows for some

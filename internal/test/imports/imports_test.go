@@ -73,7 +73,7 @@ var rules = []rule{
 	},
 	{
 		from:  []string{"client/..."},
-		never: []string{"internal/rights/...", "proto/access"},
+		never: []string{"internal/rights/..."},
 		why:   "only nodes check secrets and rules; the names of the secrets' variables are in internal/text/secretenv",
 	},
 	{
@@ -85,7 +85,7 @@ var rules = []rule{
 		from: []string{"internal/sys/...", "internal/text/..."},
 		never: []string{
 			"server/...", "web/...", "peer/...", "client/...", "consensus/...", "journal/...",
-			"internal/api", "internal/durable", "internal/past", "internal/journaling/...",
+			"internal/api/...", "internal/past", "internal/journaling/...",
 		},
 		why: "these packages are small tools, which the parts of a node and the client must be able to import",
 	},
@@ -149,13 +149,13 @@ func TestCmdHasOnlyProgramsForUsers(t *testing.T) {
 
 func TestBrokenRuleIsFound(t *testing.T) {
 	all := packages{
-		"web":          {imports: []string{"fmt", "web/page"}},
-		"web/page":     {imports: []string{"internal/a", "server/tally"}},
-		"web/exempt":   {imports: []string{"server"}},
-		"webhook":      {imports: []string{"server"}},
-		"internal/a":   {imports: []string{"server"}},
-		"server":       {},
-		"server/tally": {},
+		"web":         {imports: []string{"fmt", "web/page"}},
+		"web/page":    {imports: []string{"internal/a", "server/part"}},
+		"web/exempt":  {imports: []string{"server"}},
+		"webhook":     {imports: []string{"server"}},
+		"internal/a":  {imports: []string{"server"}},
+		"server":      {},
+		"server/part": {},
 	}
 	r := rule{from: []string{"web/..."}, except: []string{"web/exempt"}, never: []string{"server"}}
 	assert.Equal(t, [][]string{

@@ -10,7 +10,7 @@
 // This shows how much of the product the scripts and seeds reach:
 //
 //	go test ./internal/test/nodesim -simtime 1m \
-//		-coverpkg ./peer/...,./server,./internal/durable,./internal/journaling/...
+//		-coverpkg ./peer/...,./server,./internal/api/durable,./internal/journaling/...
 //
 // # Scenarios
 //

@@ -6,9 +6,9 @@ import (
 	"github.com/ha/doozer/consensus"
 )
 
-// The window adapts to the speed of the fastest quorum. This file handles two effects of saturated links
-// that the window does not detect. Both rules apply only while a node has a backlog: writes that wait
-// for the window.
+// The in-flight limit adapts to the speed of the fastest quorum. This file handles two effects of
+// saturated links that the in-flight limit does not detect. Both rules apply only while a node has a
+// backlog: writes that wait for the in-flight limit.
 //
 //   - TCP gives each connection an equal share of a link, so a few clients' uploads leave little
 //     bandwidth to the members. The node then reads writes only as quickly as it answers them. At other

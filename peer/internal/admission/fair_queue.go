@@ -5,7 +5,7 @@ import (
 	"container/list"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 
@@ -32,7 +32,7 @@ const (
 // fairQueue holds the writes that wait for consensus, in order for each connection. It is fair to
 // users first, and then to the connections of each. A client without a user counts by its address.
 //
-// Large writes take turns by their bytes, and only while the window has room. The small writes of
+// Large writes take turns by their bytes, and only while the in-flight limit has room. The small writes of
 // other connections pass them, and take turns by their number.
 type fairQueue struct {
 	flows    map[flowKey]*flow

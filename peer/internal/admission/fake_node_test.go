@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/store"
 )
 

@@ -3,27 +3,27 @@ package admission
 import (
 	"time"
 
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/peer/internal/window"
+	"github.com/ha/doozer/internal/api/durable"
 )
 
-// largeWrite is the size from which a write needs room in the window. Smaller ones cost mostly processor
-// time, and pass a full window. Many of them can still fill a link: see window.Window.Exempts.
+// largeWrite is the size from which a write needs room under the in-flight limit. Smaller ones cost mostly
+// processor time, and pass a full in-flight limit. Many of them can still fill a link: see
+// inFlight.Exempts.
 const largeWrite = 512
 
 func isLarge(mutation []byte) bool { return len(mutation) >= largeWrite }
 
 // diskStall is the time without a saved change after which the disks count as stalled. A stall is not
-// overload, so the window stops waiting for the disks. The node then keeps reading its connections,
+// overload, so the in-flight limit stops waiting for the disks. The node then keeps reading its connections,
 // which may also carry session renewals. Renewals need no disk.
 const diskStall = 2 * time.Second
 
-// largeWrites keeps large writes in the window until they are on disk.
+// largeWrites keeps large writes in flight until they are on disk.
 type largeWrites struct {
-	window.Window
+	inFlight
 	isPaused bool // large writes are paused so that a slow member can catch up
 
-	unsaved []unsavedWrite // applied writes that are not on disk yet; bounded by the window
+	unsaved []unsavedWrite // applied writes that are not on disk yet; bounded by the in-flight limit
 	saved   int64          // the latest revision that was seen on disk
 	awaited int64          // the highest revision ever added to unsaved
 	movedAt int64          // when the field saved last rose, or idle disks got new work
@@ -33,14 +33,14 @@ type largeWrites struct {
 
 type unsavedWrite struct {
 	rev    int64
-	ticket window.Ticket
+	ticket ticket
 }
 
 // admits reports whether another large write may be proposed now.
 func (w *largeWrites) admits() bool { return w.HasRoom() && !w.isPaused }
 
 // addUnsaved notes that a write was applied as revision rev.
-func (w *largeWrites) addUnsaved(now, rev int64, t window.Ticket) {
+func (w *largeWrites) addUnsaved(now, rev int64, t ticket) {
 	if !w.disks.ByDefault() {
 		w.Finish(time.Duration(now), t)
 		return
@@ -52,7 +52,7 @@ func (w *largeWrites) addUnsaved(now, rev int64, t window.Ticket) {
 	w.unsaved, w.awaited = append(w.unsaved, unsavedWrite{rev, t}), max(w.awaited, rev)
 }
 
-// dropSaved removes applied writes from the window once they are on disk, or if the disks have stalled
+// dropSaved stops counting applied writes once they are on disk, or if the disks have stalled
 // or writes no longer wait for disks.
 func (w *largeWrites) dropSaved(now int64) {
 	for ; len(w.unsaved) > 0; w.unsaved = w.unsaved[1:] {

@@ -6,9 +6,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
-	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/store"
 )
 
@@ -39,7 +38,7 @@ func TestLargeWritesWaitForDisks(t *testing.T) {
 	}, 6, nil)
 	saved, woken := int64(2), 0
 	disks := durable.New(st, func(store.View) durable.Rule { return func(map[string]int64) int64 { return saved } })
-	w := largeWrites{Window: window.New(), disks: disks, waiter: durable.Waiter{Wake: func() { woken++ }}}
+	w := largeWrites{inFlight: newInFlight(), disks: disks, waiter: durable.Waiter{Wake: func() { woken++ }}}
 	stalled := w
 	stalled.addUnsaved(0, 3, stalled.Admit(0, 2<<20))
 	stalled.dropSaved(0)

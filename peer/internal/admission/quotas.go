@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

@@ -5,10 +5,9 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/durable"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/handles"
-	"github.com/ha/doozer/peer/internal/window"
 	"github.com/ha/doozer/store"
 )
 
@@ -79,8 +78,8 @@ type Writes struct {
 	open      handles.Table[openProposal]
 	openBytes int
 	openLimit int // at most max(openLimit, minOpen) writes are in consensus at a time
-	// exempt is the total size of the unfinished writes that have bypassed the window (the limit on bytes
-	// in flight). Session renewals are not included.
+	// exempt is the total size of the unfinished writes that have bypassed the in-flight limit. Session
+	// renewals are not included.
 	exempt    int
 	appliedAt int64 // when a write of this node was last applied
 	expensive bool  // the current Propose call has proposed a write that is slow to apply
@@ -93,7 +92,7 @@ func New(cfg Config) *Writes {
 		clients: cfg.Clients,
 		st:      cfg.Store,
 		queue:   fairQueue{maxBytes: min(cfg.MaxBytes, MaxWaitingBytes)},
-		large:   largeWrites{Window: window.New(), disks: cfg.Disks, waiter: durable.Waiter{Wake: cfg.Wake}},
+		large:   largeWrites{inFlight: newInFlight(), disks: cfg.Disks, waiter: durable.Waiter{Wake: cfg.Wake}},
 		quotas:  quotaGuard{st: cfg.Store, sessionBytes: cfg.SessionBytes},
 	}
 }
@@ -103,10 +102,10 @@ type openProposal struct {
 	to     api.Completer
 	tag    uint64
 	size   int
-	large  *window.Ticket // nil: the window does not count the write
-	exempt int            // the write's share of Writes.exempt, the bytes that have bypassed the window
-	since  int64          // when the node's loop received the write
-	from   *flow          // its flow in the queue, if it waited there
+	large  *ticket // nil: the in-flight limit does not count the write
+	exempt int     // the write's share of Writes.exempt, the bytes that have bypassed the in-flight limit
+	since  int64   // when the node's loop received the write
+	from   *flow   // its flow in the queue, if it waited there
 	adds   []store.Claim
 	id     openID
 
@@ -121,11 +120,11 @@ func (w *Writes) isFull() bool {
 	return w.open.Len() >= max(w.openLimit, minOpen) || w.openBytes >= maxOpenBytes || w.holdsSmallWrites()
 }
 
-// holdsSmallWrites reports whether small writes have to wait. They normally bypass the window (the limit
-// on bytes in flight), but wait once their allowance is used up and the window admits no more.
+// holdsSmallWrites reports whether small writes have to wait. They normally bypass the in-flight limit,
+// but wait once their allowance is used up and the in-flight limit admits no more.
 func (w *Writes) holdsSmallWrites() bool { return !w.large.Exempts(w.exempt) && !w.large.admits() }
 
-// hasBacklog reports whether writes wait for the window.
+// hasBacklog reports whether writes wait for the in-flight limit.
 func (w *Writes) hasBacklog() bool {
 	return !w.queue.large.isEmpty() || w.queue.n > 0 && !w.large.Exempts(w.exempt)
 }
@@ -173,11 +172,11 @@ func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
 	extra := w.st.ExtraCost(p.Mutation)
 	w.expensive = w.expensive || extra > MaxQuickCost
 	size := len(p.Mutation) + extra
-	var large *window.Ticket
+	var large *ticket
 	var exempt int
 	if isLarge(p.Mutation) || !w.large.Exempts(w.exempt) {
 		large = new(w.large.Admit(time.Duration(now), max(len(p.Mutation), 1)))
-	} else if !p.Renews { // a full window must not delay session renewals
+	} else if !p.Renews { // a full in-flight limit must not delay session renewals
 		exempt = len(p.Mutation)
 	}
 	key := w.open.Put(openProposal{
@@ -247,8 +246,8 @@ func (w *Writes) Finish(now int64, d *consensus.Done) {
 	w.clients.Complete(p.to, p.tag, rev, err, time.Duration(now-p.since))
 }
 
-// noteProgress tells the queue and the window that consensus has finished a write.
-func (w *Writes) noteProgress(now int64, large *window.Ticket, d *consensus.Done) {
+// noteProgress tells the queue and the in-flight limit that consensus has finished a write.
+func (w *Writes) noteProgress(now int64, large *ticket, d *consensus.Done) {
 	if d.Status == consensus.OK {
 		w.appliedAt = now
 	}
@@ -316,7 +315,7 @@ func (w *Writes) WakeWhenSaved(clock func() int64) {
 // NoteApplied counts the bytes of any node's write that has passed the log.
 func (w *Writes) NoteApplied(size int) { w.large.NoteApplied(size) }
 
-// Probe lets the window (the limit on bytes in flight) shrink at intervals, to measure the delay of
+// Probe lets the in-flight limit shrink at intervals, to measure the delay of
 // writes without a queue. now is the cluster's time, so that all nodes probe together.
 func (w *Writes) Probe(now time.Time) { w.large.Probe(now) }
 

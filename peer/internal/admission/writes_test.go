@@ -36,7 +36,7 @@ func TestQueueTimeouts(t *testing.T) {
 }
 
 // Small writes fill no link by their number, even if the distance allows thousands.
-func TestSmallWritesFillTheWindow(t *testing.T) {
+func TestSmallWritesFillTheLimit(t *testing.T) {
 	n := newFakeNode(t, store.Config{})
 	n.NoteLinks(0, 1, RoundTrips{Distance: time.Second})
 	n.Propose(0, newWrites(t, maxOpen, 400))
@@ -51,7 +51,7 @@ func TestSmallWritesFillTheWindow(t *testing.T) {
 	}
 }
 
-// Otherwise the renewals of a fleet would use up the allowance, and then wait for a full window.
+// Otherwise the renewals of a fleet would use up the allowance, and then wait for a full in-flight limit.
 func TestRenewalsUseNoAllowance(t *testing.T) {
 	n, renewals := newFakeNode(t, store.Config{}), newWrites(t, maxOpen, 400)
 	for i := range renewals {
@@ -62,17 +62,17 @@ func TestRenewalsUseNoAllowance(t *testing.T) {
 	assert.Equal(t, []int{maxOpen, 0}, []int{n.Proposed(), n.exempt})
 }
 
-// fillsWindow is the size of a value that fills the first window alone.
-const fillsWindow = 100_000
+// fillsLimit is the size of a value that fills the first in-flight limit alone.
+const fillsLimit = 100_000
 
-func TestEachOutcomeOpensTheWindow(t *testing.T) {
+func TestEachOutcomeOpensTheLimit(t *testing.T) {
 	for status, want := range map[consensus.Status]answer{
 		consensus.OK:       {rev: 1},
 		consensus.Unknown:  {err: api.ErrOutcomeUnknown},
 		consensus.Readonly: {err: api.ErrNotProposed},
 	} {
 		n := newFakeNode(t, store.Config{})
-		n.Propose(0, newWrites(t, 2, fillsWindow))
+		n.Propose(0, newWrites(t, 2, fillsLimit))
 		assert.Equal(t, []any{1, 1, false}, []any{n.Proposed(), n.Waiting(), n.CanPropose()})
 		n.finishAll(0, status)
 		assert.Equal(t, fakeClients{want}, n.answers)
@@ -82,7 +82,7 @@ func TestEachOutcomeOpensTheWindow(t *testing.T) {
 
 func TestLaggingMemberPausesLargeWrites(t *testing.T) {
 	n, now, lagging := newFakeNode(t, store.Config{}), int64(time.Hour), RoundTrips{Lag: time.Second}
-	n.Propose(now, newWrites(t, 2, fillsWindow))
+	n.Propose(now, newWrites(t, 2, fillsLimit))
 	n.NoteLinks(now, 3, lagging)
 	now += int64(stragglerPause)
 	n.NoteLinks(now, 3, lagging) // the pause counts from the end of the open write
@@ -101,7 +101,7 @@ func TestLaggingMemberPausesLargeWrites(t *testing.T) {
 func TestOnlyBacklogSlowsUploads(t *testing.T) {
 	n, now := newFakeNode(t, store.Config{}), int64(time.Hour)
 	for _, hasBacklog := range []bool{false, true} {
-		n.Propose(now, newWrites(t, 1, fillsWindow))
+		n.Propose(now, newWrites(t, 1, fillsLimit))
 		assert.Equal(t, hasBacklog, n.NoteLinks(now, 3, RoundTrips{Quorum: time.Second, Slowest: time.Second}))
 		assert.Equal(t, hasBacklog, n.HaveFilledLinks(now))
 	}
@@ -109,7 +109,7 @@ func TestOnlyBacklogSlowsUploads(t *testing.T) {
 
 func TestBacklogExplainsShortQueues(t *testing.T) {
 	n, now := newFakeNode(t, store.Config{}), int64(time.Hour)
-	n.Propose(now, newWrites(t, 2, fillsWindow))
+	n.Propose(now, newWrites(t, 2, fillsLimit))
 	trips := RoundTrips{Distance: 80 * time.Millisecond, Quorum: 200 * time.Millisecond, Slowest: 250 * time.Millisecond}
 	assert.T(t, !n.NoteLinks(now, 3, trips))
 	assert.T(t, n.HaveFilledLinks(now))
@@ -123,14 +123,14 @@ func TestDistanceAllowsMoreWrites(t *testing.T) {
 	assert.Equal(t, openLimitFor(time.Millisecond), n.Proposed())
 }
 
-// A long delay is distance, and opens the window, unless other nodes have filled the log meanwhile.
-func TestWindowCountsWritesOfOtherNodes(t *testing.T) {
+// A long delay is distance, and opens the in-flight limit, unless other nodes have filled the log meanwhile.
+func TestLimitCountsWritesOfOtherNodes(t *testing.T) {
 	for othersWrites, want := range map[int]int{2: 2, 20: 1} {
 		n := newFakeNode(t, store.Config{})
 		n.NoteLinks(0, 3, RoundTrips{})
-		n.Propose(0, newWrites(t, 3, fillsWindow))
+		n.Propose(0, newWrites(t, 3, fillsLimit))
 		for range othersWrites {
-			n.NoteApplied(fillsWindow)
+			n.NoteApplied(fillsLimit)
 		}
 		now := int64(100 * time.Millisecond)
 		n.finishAll(now, consensus.OK)
@@ -139,13 +139,13 @@ func TestWindowCountsWritesOfOtherNodes(t *testing.T) {
 	}
 }
 
-func TestDisksOpenTheWindow(t *testing.T) {
+func TestDisksOpenTheLimit(t *testing.T) {
 	n := newFakeNode(t, store.Config{})
 	n.apply(mustSet(t, ctl.Journals, "a"))
 	n.saved, _ = n.apply(mustSet(t, ctl.Durable, ctl.DurableOn))
 	n.disks.Update()
 
-	n.Propose(0, newWrites(t, 2, fillsWindow))
+	n.Propose(0, newWrites(t, 2, fillsLimit))
 	n.finishAll(0, consensus.OK)
 	n.WakeWhenSaved(func() int64 { return 0 })
 	assert.Equal(t, []any{0, false}, []any{n.wakeUps, n.CanPropose()})
@@ -162,7 +162,7 @@ func TestMovingQueueLeavesTimeForConsensus(t *testing.T) {
 	const now = int64(4 * time.Second)
 	for status, want := range map[consensus.Status]int64{consensus.OK: now, consensus.Unknown: 0} {
 		n := newFakeNode(t, store.Config{})
-		n.Propose(0, newWrites(t, 2, fillsWindow))
+		n.Propose(0, newWrites(t, 2, fillsLimit))
 		n.finishAll(now, status)
 		n.Propose(now, nil)
 		assert.Equal(t, want, n.entries[0].since, status)
@@ -170,7 +170,7 @@ func TestMovingQueueLeavesTimeForConsensus(t *testing.T) {
 }
 
 func TestEndAnswersAllWrites(t *testing.T) {
-	n, ps := newFakeNode(t, store.Config{}), newWrites(t, 3, fillsWindow)
+	n, ps := newFakeNode(t, store.Config{}), newWrites(t, 3, fillsLimit)
 	n.Propose(0, ps[:2])
 	n.End(ps[2:])
 	assert.Equal(t, fakeClients{{2, 0, api.ErrReadonly}, {1, 0, api.ErrReadonly}, {0, 0, api.ErrOutcomeUnknown}}, n.answers)
@@ -179,13 +179,13 @@ func TestEndAnswersAllWrites(t *testing.T) {
 // Whether a write succeeds, fails, expires or is refused, it gets one answer and returns all that it took.
 func TestRandomWritesLeaveNothingBehind(t *testing.T) {
 	modeltest.Run(t, 10, func(t *testing.T, seed uint64) {
-		r, n := rand.New(rand.NewPCG(seed, 1)), newFakeNode(t, store.Config{MaxBytes: 3 * fillsWindow / 2})
-		n.queue.maxBytes = 20 * fillsWindow
+		r, n := rand.New(rand.NewPCG(seed, 1)), newFakeNode(t, store.Config{MaxBytes: 3 * fillsLimit / 2})
+		n.queue.maxBytes = 20 * fillsLimit
 		now, sent := int64(time.Hour), 0
 		for turn := 0; turn < 50 || n.Waiting()+n.Proposed() > 0; turn++ {
 			var ps []api.Proposal
 			if turn < 50 {
-				ps = newWrites(t, r.IntN(30), 2*fillsWindow>>r.IntN(14))
+				ps = newWrites(t, r.IntN(30), 2*fillsLimit>>r.IntN(14))
 			}
 			for i := range ps {
 				ps[i].Tag, ps[i].Author = uint64(sent+i), fmt.Sprint("user", turn%3)

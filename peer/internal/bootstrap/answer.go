@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // This file answers other nodes while this one has no tree.

@@ -13,10 +13,10 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 func TestMayLearnReason(t *testing.T) {

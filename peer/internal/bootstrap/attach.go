@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

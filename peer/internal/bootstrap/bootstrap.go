@@ -33,8 +33,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/journal"
@@ -21,7 +22,6 @@ import (
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

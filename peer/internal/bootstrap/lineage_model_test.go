@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"

@@ -2,7 +2,7 @@ package bootstrap
 
 import (
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"

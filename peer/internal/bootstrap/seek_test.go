@@ -5,9 +5,9 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // Nodes of which one lacks the secret for reads found no cluster.

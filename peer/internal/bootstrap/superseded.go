@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/peer/internal/recovery"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 )

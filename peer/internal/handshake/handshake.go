@@ -47,11 +47,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/clock"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 )
 
 // Timeout limits the wait for each answer of a node. A handshake waits up to four times: for TCP, TLS,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/proto/access"
+	"github.com/ha/doozer/internal/rights/access"
 )
 
 // While secrets are replaced, or the first one is set, every two nodes that are neighbours in the

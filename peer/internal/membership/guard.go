@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/leases"
 	"github.com/ha/doozer/peer/internal/recovery"

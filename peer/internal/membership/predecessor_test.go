@@ -7,8 +7,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer/internal/handshake"
-	"github.com/ha/doozer/proto/access"
 )
 
 func TestPredecessorOfNodeThatDoesNotAnswerItself(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 )
 
 // This file decides whether a node may replace its data by that of another cluster. See "Two

@@ -9,7 +9,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
+	"github.com/ha/doozer/internal/meta/lineage"
 )
 
 func groupsOf(journals string) []JournalGroup { return []JournalGroup{strings.Split(journals, "")} }

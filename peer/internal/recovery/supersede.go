@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/lineage"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 

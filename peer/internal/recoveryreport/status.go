@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/durable"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
 
 // A member forgets the ages of files when it restarts. So in a cluster with journals, the members also
-// write down how long they have served: see package served. They do so only while files have a TTL.
+// write down how long they have served: see package servingtime. They do so only while files have a TTL.
 
 // Bounds on the time between two checkpoints, which record how long the cluster has served, so that TTLs
 // continue after a restart. Within the bounds, the interval is a fraction of the shortest TTL. A restart
@@ -27,7 +27,7 @@ const (
 type servedTime struct {
 	counted time.Duration // how long this member has been healthy, by the expirer's clock
 
-	list served.Checkpoints
+	list servingtime.Checkpoints
 	rev  int64         // the revision of ctl.Served, the file that stores the checkpoints
 	seen time.Duration // the value of counted when this member first saw rev
 
@@ -39,7 +39,7 @@ type servedTime struct {
 func (t *servedTime) count(seen sample) {
 	t.counted = time.Duration(seen.now)
 	if _, rev := seen.v.Get(ctl.Served); rev != t.rev {
-		t.list, t.rev = served.Read(seen.v)
+		t.list, t.rev = servingtime.Read(seen.v)
 		t.seen = t.counted
 	}
 }
@@ -79,13 +79,13 @@ func shorter(a, b time.Duration) time.Duration {
 // a start the pauses begin short and double, so that a cluster which restarts often still records half
 // of its time. The members after the first one stand by, in case it cannot write.
 func (t *servedTime) isDue(at membership.Turn) bool {
-	pause := max(minCheckpointPause, min(t.shortest/served.Precision, t.seen, maxCheckpointPause))
+	pause := max(minCheckpointPause, min(t.shortest/servingtime.Precision, t.seen, maxCheckpointPause))
 	return t.shortest > 0 && t.counted-t.seen >= pause+time.Duration(at.Delay(int64(pause)))
 }
 
 // nextCheckpoints returns the list of checkpoints to write. It adds a checkpoint for rev, the revision
 // of the latest sample, and drops those that no file needs. It also updates t.shortest.
-func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) served.Checkpoints {
+func (t *servedTime) nextCheckpoints(rev int64, files []*limitedFile) servingtime.Checkpoints {
 	list := t.list.Add(rev, t.counted-t.seen)
 	shortest := make([]time.Duration, len(list))
 	t.shortest = 0

@@ -7,11 +7,11 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/store"
 )
 

@@ -1,4 +1,4 @@
-"""Parses the value of a registered instance, by the same rules as Go's internal/services. testdata/instances.json tests them."""
+"""Parses the value of a registered instance, by the same rules as Go's internal/meta/services. testdata/instances.json tests them."""
 
 from __future__ import annotations
 

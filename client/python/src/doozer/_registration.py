@@ -29,7 +29,7 @@ log = logging.getLogger(__package__)
 
 LINKS = "/ctl/link"  # LINKS + path holds the name of the session that owns the file at path
 UNHEALTHY = "/ctl/unhealthy"  # UNHEALTHY + path holds the reason why the server at path is not listed
-DRAINED = "/ctl/drained"  # DRAINED + path is the drain mark, which takes the server at path out of rotation. See internal/services/drain.go
+DRAINED = "/ctl/drained"  # DRAINED + path is the drain mark, which takes the server at path out of rotation. See internal/meta/services/drain.go
 # A registration confirms its drain mark by a reason under UNHEALTHY that begins with these words.
 DRAINED_WORDS = "drained: out of rotation"
 MARK_INTERVAL = 2.0  # seconds between two reads of a drain mark, which can expire

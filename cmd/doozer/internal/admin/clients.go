@@ -15,8 +15,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/internal/load"
 	"github.com/ha/doozer/proto"
 )
 

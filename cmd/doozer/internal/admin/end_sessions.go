@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"

@@ -15,10 +15,10 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
-// DrainVerb is "doozer drain". internal/services/drain.go explains how a server learns that it is
+// DrainVerb is "doozer drain". internal/meta/services/drain.go explains how a server learns that it is
 // drained.
 var DrainVerb = subcmd.Verb{
 	Name: "drain", Args: "[<instance>...]", Max: -1, Durable: true,

@@ -13,8 +13,8 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights/own"
-	"github.com/ha/doozer/internal/services"
 	"github.com/ha/doozer/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // describeDrain returns a drain for a list, as in "new disk (by ann, host h1, 2h left)".

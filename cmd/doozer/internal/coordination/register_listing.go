@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // ServicesVerb is "doozer services".

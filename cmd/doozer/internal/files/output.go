@@ -8,8 +8,8 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
-	"github.com/ha/doozer/internal/origin"
-	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/servingtime"
 )
 
 const dirColor = "34" // blue
@@ -25,7 +25,7 @@ type entry struct {
 	Created int64 `json:"created,omitempty"` // the revision that created the file: see client.Since
 	Writes  int64 `json:"writes,omitempty"`
 
-	served.LifetimeJSON
+	servingtime.LifetimeJSON
 	origin.JSON
 	jsonlines.Body
 }

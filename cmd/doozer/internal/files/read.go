@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/served"
+	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/internal/text/etcdkey"
 )
 
@@ -90,7 +90,7 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 		return inv.PrintLine(entry{Path: args[0], Dir: &length}, "d %d", length)
 	}
 
-	var lifetime served.Lifetime
+	var lifetime servingtime.Lifetime
 	if inv.Rev == nil { // a read of a past revision has no remaining TTL
 		if lifetime.Left, lifetime.Whole, err = inv.Client.TimeLeft(ctx, args[0], inv.ReadOptions()...); err != nil {
 			return err
@@ -105,7 +105,7 @@ func statPath(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 
 // reportTimeLeft prints a file's remaining TTL on standard error. Scripts parse standard output, so that
 // has the same form with and without a TTL.
-func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) error {
+func reportTimeLeft(inv *subcmd.Invocation, path string, l servingtime.Lifetime) error {
 	err := inv.Out.Flush()
 	if l.Whole > 0 {
 		inv.Report("%s has %v left of its TTL of %v", path, l.Left.Truncate(time.Second), l.Whole)
@@ -116,7 +116,7 @@ func reportTimeLeft(inv *subcmd.Invocation, path string, l served.Lifetime) erro
 // printFileStat prints a file as JSON. If the file has just been deleted, it prints only the revision
 // and the length that the caller has read.
 func printFileStat(
-	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, length int, l served.Lifetime,
+	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, length int, l servingtime.Lifetime,
 ) error {
 	e := entry{Path: path, Rev: &rev, Len: &length, LifetimeJSON: l.ToJSON()}
 	f, _, err := inv.Client.GetFile(ctx, path, inv.ReadOptions()...)

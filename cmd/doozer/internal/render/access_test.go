@@ -13,8 +13,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/server"
 	"github.com/ha/doozer/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // instance is an instance of a service in the form that templates use.

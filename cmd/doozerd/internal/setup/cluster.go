@@ -22,11 +22,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

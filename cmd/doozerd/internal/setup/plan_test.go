@@ -13,8 +13,8 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/secretenv"
-	"github.com/ha/doozer/proto/access"
 )
 
 func parse(text string) (*Cluster, error) {

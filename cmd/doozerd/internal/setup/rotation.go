@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/proto/access"
 	"github.com/ha/doozer/proto/secure"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/origin"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"

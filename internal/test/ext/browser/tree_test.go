@@ -8,7 +8,8 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
-	"github.com/ha/doozer/internal/origin"
+
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )

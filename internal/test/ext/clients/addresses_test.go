@@ -7,7 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/services"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/test/ext/webtest"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
-	"github.com/ha/doozer/proto/access"
 )
 
 // Node is a doozerd that serves.

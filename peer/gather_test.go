@@ -35,8 +35,8 @@ func TestRenewalsAreGathered(t *testing.T) {
 		expect(a, "/ctl/sess/a", 0, "the first")
 		time.Sleep(20 * time.Second)
 		expect(a, "/ctl/sess/a", 0, "few sessions")
-		for i := range 200 {
-			expect(b, fmt.Sprint("/ctl/sess/", i), 0, "in quick succession")
+		for i := range 400 { // creates the sessions, and then renews them
+			expect(b, fmt.Sprint("/ctl/sess/", i%200), 0, "in quick succession")
 		}
 
 		time.Sleep(20 * time.Second)

@@ -41,6 +41,6 @@ func TestLocal(t *testing.T) {
 		nodes[1].kill(t)
 		time.Sleep(3 * time.Second)
 		_, err = set(nodes[2], "alone", store.Clobber)
-		assert.Equal(t, api.ErrReadonly, err)
+		assert.Equal(t, api.ErrNotProposed, err)
 	})
 }

@@ -281,6 +281,7 @@ func TestRights(t *testing.T) {
 		{"rw", "ro", map[string]access.Level{"": access.Nothing, "rw": access.Write, "ro": access.Read, "rw ": denied}},
 	} {
 		w := newWriter(t, store.Config{})
+		w.set(ctl.Format, "4")
 		w.set("/x", "hidden")
 		w.set(ctl.Sessions+"/s", "")
 		secrets, err := access.New(c.rw, c.ro)
@@ -325,6 +326,7 @@ func TestRights(t *testing.T) {
 // Promise: no-cross-site-requests
 func TestOtherOrigins(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
+	w.set(ctl.Format, "4")
 	w.set("/x", "one")
 	w.set(ctl.Sessions+"/s", "")
 	for _, a := range asked {

@@ -20,7 +20,7 @@ var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
 type lockDelay struct {
 	time.Duration
 	stored   bool  // the cluster has stored lease + delay as the session's lease
-	leaseRev int64 // the revision of /ctl/lease when lease + delay was stored
+	leaseRev int64 // the revision of /ctl/lease when lease + delay was stored, or when the delay was set
 }
 
 // addTo returns lease plus the delay, at most ctl.MaxLifetime. The members keep the session for that
@@ -43,7 +43,7 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	again := func(err error) bool { return isUnknown(err) || isTransient(err) }
 	err := s.noteDelay(delay)
 	if err == nil {
-		err = retry(ctx, again, func() error { return s.renew(ctx, s.client.askNodes) })
+		err = retry(ctx, again, func() error { return s.renewWithDelay(ctx) })
 	}
 	if err != nil {
 		return fmt.Errorf("lock-delay: %w", s.endReasonOr(ctx, err))
@@ -51,19 +51,39 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	return nil
 }
 
-// noteDelay records the delay, which the next renewal stores in the cluster.
+// renewWithDelay stores the delay in the cluster, and renews the session. The renewals in the background
+// do not wait for that first write. The cluster can hold it back for longer than a lease, while it waits
+// to raise its format.
+func (s *Session) renewWithDelay(ctx context.Context) error {
+	for {
+		if a := s.age(); !s.currentDelay().stored {
+			// After a mismatch, renew finds out whether the session has ended, or the lease has changed.
+			if err := s.storeDelay(ctx, a.lease, a.leaseRev); err != nil && !errors.Is(err, ErrRevMismatch) {
+				return err
+			}
+		}
+		if err := s.renew(ctx, s.client.askNodes); err != nil || s.currentDelay().stored {
+			return err
+		}
+	}
+}
+
+// noteDelay records the delay. From then on, a renewal that finds a changed lease stores the delay again.
 func (s *Session) noteDelay(delay time.Duration) error {
 	if delay <= 0 {
 		return fmt.Errorf("invalid delay %v: it must be positive", delay)
 	}
 
+	leaseRev := s.age().leaseRev
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.delay.Duration == 0 {
+		s.delay = lockDelay{Duration: delay, leaseRev: leaseRev}
+	}
 	// The delay cannot be changed, because a late write could restore the first value.
-	if s.delay.Duration != 0 && s.delay.Duration != delay {
+	if s.delay.Duration != delay {
 		return fmt.Errorf("the session already has a delay of %v, which cannot be changed", s.delay.Duration)
 	}
-	s.delay.Duration = delay
 	return nil
 }
 
@@ -73,16 +93,11 @@ func (s *Session) currentDelay() lockDelay {
 	return s.delay
 }
 
-// storeDelay stores lease plus the lock-delay in the cluster as this session's lease, unless that is
-// done already. The write is durable, because a lock's holder relies on the delay during an outage. The
-// transaction has the same checks as a renewal, so the caller can handle the errors of both alike.
+// storeDelay stores lease plus the lock-delay in the cluster as this session's lease. The write is
+// durable, because a lock's holder relies on the delay during an outage. The transaction has the same
+// checks as a renewal, so the caller can handle the errors of both alike.
 func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev int64) error {
-	d := s.currentDelay()
-	if d.Duration == 0 || d.stored && d.leaseRev == leaseRev {
-		return nil
-	}
-
-	sum := max(d.addTo(lease), ctl.MinLifetime)
+	sum := max(s.currentDelay().addTo(lease), ctl.MinLifetime)
 	txn := &Txn{steps: s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)}
 	txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(sum))
 	_, err := s.client.Durable().Commit(ctx, txn)

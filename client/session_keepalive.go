@@ -106,7 +106,10 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 		cl := newCall(proto.Request_TXN)
 		cl.msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
 		cl.idempotent = true
-		r := reply{err: s.storeDelay(ctx, lease, leaseRev)}
+		var r reply
+		if d := s.currentDelay(); d.Duration > 0 && d.leaseRev != leaseRev {
+			r.err = s.storeDelay(ctx, lease, leaseRev)
+		}
 		if r.err == nil {
 			r = ask(ctx, cl)
 		}

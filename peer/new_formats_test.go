@@ -63,6 +63,28 @@ func TestRestoredFormatIsRaised(t *testing.T) {
 	}
 }
 
+// A lock-delay needs format 1. While a stopped node holds the raise up, the session keeps its lock.
+func TestLockOutlastsWaitForFormat(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := cluster(t, 1, testConfig)[0]
+		c := n.dial(t)
+		forget := n.holdFormat(t, c, "0", "4")
+		s, err := c.NewSession(t.Context())
+		assert.Equal(t, nil, err)
+		defer s.Close(t.Context())
+		_, err = s.Lock(t.Context(), "/job")
+		assert.Equal(t, nil, err)
+
+		delayed := make(chan error, 1)
+		go func() { delayed <- s.DelayExpiry(t.Context(), time.Minute) }()
+		time.Sleep(30 * time.Second)
+		assert.Equal(t, []any{0, nil}, []any{len(delayed), s.Err()})
+		forget()
+		assert.Equal(t, []any{nil, nil}, []any{<-delayed, s.Err()})
+		assert.NotEqual(t, "", n.file(ctl.SessionLease(s.Name())))
+	})
+}
+
 // One member takes each step, so no write fails. While a node is stopped, the members write nothing more.
 func TestFormatIsRaisedOnce(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

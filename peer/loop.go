@@ -158,8 +158,8 @@ func (l *loop) applyEntries() (size int) {
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)
-		if l.applier.format { // Disconnect nodes that are too old for the new format before this turn's messages are sent.
-			l.applier.format = false
+		if l.applier.hasNewRelease {
+			l.applier.hasNewRelease = false
 			l.closeOldLinks()
 		}
 		if len(changes) > 0 {

@@ -117,7 +117,6 @@ func TestOldNodeLosesItsLink(t *testing.T) {
 
 		_, err = r.node.setMembersFile(t.Context(), ctl.NodeFile(id, ctl.Version), store.Clobber, []byte("v1.9.0"))
 		assert.Equal(t, nil, err)
-		r.node.inbox.call((*loop).closeOldLinks)
 		ended(t, conn)
 		assert.Equal(t, 1, r.logs.count(refusalOfOld("")))
 		_, err = stranger(t, r, id, nameless)

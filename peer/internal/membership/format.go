@@ -22,11 +22,11 @@ import (
 // get such a mutation, because its tree would differ from then on. So ctl.Format changes in two
 // steps:
 //
-//  1. When all registered nodes and journals know the format, one node announces it. In the turn in
-//     which a node applies this, it closes its links to older nodes, and refuses them from then on.
-//  2. When all registered nodes have applied the announcement, the format is in use. No older node
-//     can receive an entry after that, not even one that has attached unnoticed before the first
-//     step.
+//  1. When all registered nodes and journals know the format, one node announces it.
+//  2. When all registered nodes have applied the announcement, the format is in use.
+//
+// The handshake accepts only nodes that know baseFormat. A higher format also needs a rule that refuses
+// the other nodes from its announcement on: see package handshake.
 //
 // Upgrades, recoveries and restores keep the format of a tree, so a cluster can begin with any format. The
 // members raise it to baseFormat by themselves. A higher format waits for an operator, or for the first

@@ -380,6 +380,7 @@ func (s *server) dial(ctx context.Context) (*client.Client, error) {
 			wait.Sleep(ctx, noticeAfter)
 		case errors.Is(err, context.DeadlineExceeded), keyspace.IsTemporary(err) && !errors.Is(err, client.ErrPermission):
 			s.notice("the cluster is not reachable yet", err)
+			wait.Sleep(ctx, time.Second) // a full node refuses at once
 		default:
 			return c, err
 		}

@@ -12,7 +12,7 @@ import (
 
 // Two programs can want to write a node's journal: a standalone writer, and a writer that the node has
 // started. The standalone writer has priority. It reserves the directory, and the node's writer then
-// gives up its turn. Writers of releases that know neither lock file count as standalone. The operating
+// gives up its turn. A writer that holds neither lock file counts as standalone. The operating
 // system releases all of these locks when a process ends, even by a crash.
 const (
 	reservedName = "lock.reserved" // locked by a standalone writer

@@ -125,8 +125,8 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 }
 
 // servePastRev answers a REV with the revision that the tree had at a time, or else with that of the
-// latest change at or below a path. The response repeats the revision in the field at. A client can thus
-// detect an older node, which ignores the time and the path.
+// latest change at or below a path. The response repeats the revision in the field at, which the
+// protocol promises.
 func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess

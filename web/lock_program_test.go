@@ -22,10 +22,10 @@ import (
 type lockStyle string
 
 const (
-	byTxn      lockStyle = "txn" // as the libraries up to 1.5.0
+	byTxn      lockStyle = "txn" // as a program that uses /v1/txn
 	byToken    lockStyle = "token"
 	byID       lockStyle = "id"
-	voidsLater lockStyle = "voids-later" // as those of 1.6.0: it can ask again before it has voided its earlier ids
+	voidsLater lockStyle = "voids-later" // it can ask again before it has voided its earlier ids
 	voidsFirst lockStyle = "voids-first" // as the present ones
 )
 

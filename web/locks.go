@@ -30,7 +30,7 @@ import (
 const ownPlace = "-http"
 
 // answerAtOnce is the preference (RFC 7240) of a client that joins a queue, and waits with its next
-// request. So the client can tell a busy lock from a silent node. Older nodes ignore it, and wait.
+// request. So the client can tell a busy lock from a silent node.
 const answerAtOnce = "wait=0"
 
 var errLocked = otherError(http.StatusLocked, "another session has the lock")

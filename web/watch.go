@@ -64,8 +64,6 @@ func (rq *request) serveWatch() error {
 
 const (
 	// checkHeader asks only whether a watch can begin, for a client that then adds it to a shared stream.
-	// Older nodes ignore the header and send the watch, so the client needs no extra request to detect
-	// them.
 	checkHeader = "Doozer-Check"
 
 	// positionHeader has the position after which a watch begins. Only nodes that serve shared
@@ -103,8 +101,8 @@ func (rq *request) isDirectory(glob store.Glob) bool {
 const beatHeader = "Doozer-Beat-Ms"
 
 // usualBeat is the default time between two heartbeats at a node with few connections, and quickestBeat
-// is the shortest that a client can request. Older clients read the revision whenever two heartbeats
-// have the same id, so the default spans several pulses.
+// is the shortest that a client can request. The default spans several pulses, so that each heartbeat
+// of a working cluster has a new id.
 const (
 	usualBeat    = 3 * time.Second
 	quickestBeat = time.Second
@@ -154,12 +152,11 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 }
 
 // seenHeader has the revision of the latest change that the client of a watch has received. An
-// event's id can be higher, since heartbeats advance it. It is a header because older nodes refuse
-// unknown parameters.
+// event's id can be higher, since heartbeats advance it.
 const seenHeader = "Doozer-Seen"
 
 // untilHeader, with the value "rights-change", asks that a watch ends when the user's permission to read
-// the watched files changes. Older nodes ignore it.
+// the watched files changes.
 const untilHeader = "Doozer-Until"
 
 // readWatchSpec completes a watch from the headers. Without seenHeader, the client may have

@@ -276,7 +276,7 @@ const (
 	spreadHeader = "Doozer-Spread"
 
 	// sessionIDsHeader tells clients that the routes of sessions, locks and elections also accept write
-	// ids, which make retries safe.
+	// ids, which make retries safe. A library may send no ids there without this header.
 	sessionIDsHeader = "Doozer-Session-Ids"
 )
 

@@ -56,8 +56,8 @@ func (e *env) exportFiles(ctx context.Context, args []string, withCtl bool) erro
 	}
 	l, fs := new(lives), find(e.glob)
 	if !withCtl {
-		// Session files are left out unless the glob names a directory: "doozer import" of release
-		// 98bc8ec3 rejects lines with the field "session", and its input is usually a whole tree.
+		// Session files are left out unless the glob names a directory. An export of a whole tree is for
+		// another cluster, where these sessions do not exist.
 		l = readLives(find)
 		fs = e.withoutCtl(fs, l, beginsWithDir(e.pattern))
 	}

@@ -97,7 +97,7 @@ type fileWrite struct {
 	before, after fileState
 	by            *modelCommand // nil: the file has expired
 	undo          *undoRequest  // of its run, if that is an undo
-	hasTag        bool          // no old node has dropped it
+	hasTag        bool          // no node has dropped it
 	ends          bool          // it is in the last transaction of its command
 
 	movedFrom    string // the file that has lost the value by the same transaction, if any

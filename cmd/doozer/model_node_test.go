@@ -192,7 +192,7 @@ type faults struct {
 	kind  string // of an interruption: one of the following; "": none
 	after int    // it comes as soon as the run has written so many transactions
 
-	isOld    func(written int) bool // whether the node of the next transaction drops its tag, as 1.6.0 does
+	isOld    func(written int) bool // whether the node of the next transaction drops its tag, as at format 0
 	intruder *intruder
 }
 

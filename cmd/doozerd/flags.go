@@ -4,7 +4,7 @@
 //  2. Add the flag to one of the functions that flagSet calls, and its checks to validate.
 //  3. Add a row to NodeTopics in cmd/internal/settings/node.go. The environment, doozerd.conf and the
 //     cluster file need no further code. The default scope allows the setting in the cluster file.
-//     Older releases refuse a cluster file that has it, so note that in CHANGELOG.md.
+//     The previous release refuses a cluster file that has it, so note that in CHANGELOG.md.
 //  4. If SIGHUP should apply a change, set the trait Reloads, and extend reloadSettings.
 //  5. Run "make man". Add a wrong value to values_test.go, and run: go test -short ./cmd/doozerd
 

@@ -60,7 +60,7 @@ func TestProblemOf(t *testing.T) {
 	}
 }
 
-// Older clients recognize these errors by their details, also in a step of a transaction. The store
+// The details of these errors are part of the protocol, also in a step of a transaction. The store
 // cannot use the constants of package proto, so only this test keeps its texts equal to them.
 func TestClientRecognizesErrors(t *testing.T) {
 	for err, want := range map[error]error{

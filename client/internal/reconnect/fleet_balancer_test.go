@@ -14,7 +14,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-func (n *modelNode) loseQuorum() { n.cutOff, n.sick = true, !n.asReleased }
+func (n *modelNode) loseQuorum() { n.cutOff, n.sick = true, !n.noRedials }
 
 // Redials, and the mark of a node without quorum, cost a crowd at most a third more handshakes.
 func TestRedialsStartNoStorm(t *testing.T) {
@@ -39,9 +39,9 @@ func TestRedialsStartNoStorm(t *testing.T) {
 				continue // neither rule has an effect
 			}
 			t.Run(fmt.Sprint(name, "/balancer=", hidden), func(t *testing.T) {
-				count := func(asReleased bool) int {
+				count := func(noRedials bool) int {
 					return handshakesOf(t, 450, false, func(f *fleet) {
-						if f.asReleased = asReleased; hidden {
+						if f.noRedials = noRedials; hidden {
 							f.hideNodes()
 						}
 						trouble(f)
@@ -133,9 +133,9 @@ func TestUrgentRedialsStartNoStorm(t *testing.T) {
 		"no quorum":    func(f *fleet) { f.eachNode((*modelNode).loseQuorum); f.runFor(30 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			count := func(asReleased bool) int {
+			count := func(noRedials bool) int {
 				return handshakesOf(t, 450, false, func(f *fleet) {
-					f.asReleased, f.holdsLocks = asReleased, true
+					f.noRedials, f.holdsLocks = noRedials, true
 					f.hideNodes()
 					trouble(f)
 				})

@@ -51,8 +51,8 @@ type fleet struct {
 	computed int           // handshakes, by all nodes
 	patience time.Duration // if not 0, a planted bug: clients give a handshake up after it
 
-	neverLate    bool // calls ask no second node, as in the clients up to 1.4.0
-	asReleased   bool // as up to 1.5.0: no redials, and a node without quorum marks no answer
+	neverLate    bool // calls ask no second node, for comparison
+	noRedials    bool // for comparison: no redials, and a node without quorum marks no answer
 	ignoresHints bool // a planted bug
 	longestCall  time.Duration
 
@@ -291,7 +291,7 @@ func (c *modelClient) wakeAt(timer *Time, at Time, do func()) {
 }
 
 func (c *modelClient) step(e Event) {
-	if c.asReleased {
+	if c.noRedials {
 		c.machine.redials.latest, c.machine.urgency.dialedAt = Never/2, Never/2
 	}
 	for _, action := range c.machine.Step(c.now, e) {

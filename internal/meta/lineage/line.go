@@ -17,8 +17,8 @@ type Line []ctl.Fork
 // maxForks limits how many recoveries and restores a Line records. Older ones are dropped.
 const maxForks = 64
 
-// ParseLine reads a cluster's Line from its files. get reads a file, as for Parse. Founders of older
-// releases add nothing to ctl.Line, so their forks come from ctl.Origin and ctl.Continues.
+// ParseLine reads a cluster's Line from its files. get reads a file, as for Parse. In a tree that an
+// earlier release has recovered, ctl.Line lacks the fork, which then comes from ctl.Origin and ctl.Continues.
 func ParseLine(get func(path string) (value []byte, rev int64)) (line Line) {
 	c := Parse(get)
 	forks := make(map[string]ctl.Fork) // keyed by Fork.To

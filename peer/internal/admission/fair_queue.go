@@ -112,8 +112,8 @@ func (q *fairQueue) push(now int64, p api.Proposal) bool {
 	return true
 }
 
-// RenewedSession returns the path of the first session file that a mutation may change, or "".
-func RenewedSession(mutation []byte) (file string) {
+// renewedSession returns the path of the first session file that a mutation may change, or "".
+func renewedSession(mutation []byte) (file string) {
 	store.MayChangeAny(mutation, func(path string) bool {
 		if store.IsSession(path) {
 			file = path
@@ -130,7 +130,7 @@ func (q *fairQueue) flowOf(p *api.Proposal) *flow {
 		return l
 	}
 	if p.Renews {
-		if first := (flowKey{session: RenewedSession(p.Mutation)}); first.session != "" && q.flows[first] == nil {
+		if first := (flowKey{session: renewedSession(p.Mutation)}); first.session != "" && q.flows[first] == nil {
 			key = first
 		}
 	}

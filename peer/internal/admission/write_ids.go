@@ -49,7 +49,7 @@ func (id *openID) resultOf(st *store.Store, d *consensus.Done) (rev int64, err e
 	}
 
 	if !id.byNode {
-		return 0, api.ErrOutcomeUnknown // api.WriteResult.Settle looks up the real outcome
+		return 0, api.ErrOutcomeUnknown // api.OpenWrite.Settle looks up the real outcome
 	}
 	if first, ok := st.Outcome(id.Key); ok {
 		return first.Rev, first.Err

@@ -118,7 +118,7 @@ func (m *lineModel) check(steps string) {
 	v := m.st.View()
 	h := lineage.HistoryOf(v)
 	m.checkFates(h, !m.forgets, steps)
-	for _, hidden := range []string{ctl.Inherited, ctl.Recovery} { // by nodes of older releases
+	for _, hidden := range []string{ctl.Inherited, ctl.Recovery} { // as in trees that earlier releases have stored
 		m.checkFates(lineage.ParseHistory(func(path string) ([]byte, int64) {
 			if strings.HasPrefix(path, hidden) {
 				return nil, 0

@@ -5,8 +5,8 @@
 // every second. Between two updates, the time advances by the monotonic clock. So a wall clock that
 // jumps has no effect before it has been compared with the others.
 //
-// The cluster's time also appears in the status, and lets the nodes probe their windows together
-// (package window). Consensus, sessions and TTLs use no wall clock.
+// The cluster's time also appears in the status, and lets the nodes probe their in-flight limits
+// together. Consensus, sessions and TTLs use no wall clock.
 package clock
 
 import (

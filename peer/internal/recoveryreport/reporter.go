@@ -214,7 +214,7 @@ func (a *revisionAges) beginsBefore(rev int64) bool {
 }
 
 // sinceAfter returns how long ago the node had the first revision above rev, or 0 if it has none.
-// Revisions from before the first call of Add count from that call.
+// Revisions from before the first call of add count from that call.
 func (a *revisionAges) sinceAfter(rev int64, now time.Duration) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()

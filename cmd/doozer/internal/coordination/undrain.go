@@ -70,7 +70,6 @@ func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []s
 		return nil, err
 	}
 	for _, file := range files {
-		// Only a mark with a note has a drain that can remain, so the cluster allows notes.
 		if err := u.plans.add(file, all.At(file).Drains().End(u.targets.host)); err != nil {
 			return nil, err
 		}

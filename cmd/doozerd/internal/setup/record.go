@@ -30,7 +30,7 @@ func (r record) String() string {
 }
 
 // readRecord returns the record of which settings the latest join took from the cluster file, and
-// whether the settings file has such a record. Release 1.2.0 writes no record. Without one, r.httpPort
+// whether the settings file has such a record. A folder that release 1.2.0 has written has no record. Without one, r.httpPort
 // is taken from the first URL in the client file.
 func (m *Machine) readRecord() (r record, found bool) {
 	for _, line := range textfile.Lines(m.texts[SettingsFile]) {

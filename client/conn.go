@@ -172,7 +172,7 @@ func (c *conn) bytesInTransit() int {
 	return c.bytesInTransitLocked()
 }
 
-func (c *conn) bytesInTransitLocked() int { return min(c.valueBytes, proto.LargestValue) }
+func (c *conn) bytesInTransitLocked() int { return min(c.valueBytes, proto.MaxValue) }
 
 // sendRequest gives the request a tag and sends it. The answers go to s. After an error nothing was
 // sent, and s gets no answer.

@@ -90,7 +90,7 @@ func TestSlowNetwork(t *testing.T) {
 		n := startNode(t, steadyConfig())
 		addr := slowLink(t, n.Started.Addr, 1<<20)
 		c := dialClient(t, Config{Pinned: true, Keepalive: 250 * time.Millisecond}, addr)
-		big := make([]byte, proto.LargestValue-100)
+		big := make([]byte, proto.MaxValue-100)
 		begun := time.Now()
 		_, err := c.Set(shortContext(t), "/big", Missing, big)
 		assert.Equal(t, nil, err)
@@ -109,10 +109,10 @@ func TestSilentNodeAmidLargeValue(t *testing.T) {
 		synctest.Wait()
 		w.do("a:1", func(a *fakeMember) { a.mute = true })
 		begun := time.Now()
-		_, err := c.Set(t.Context(), "/big", Missing, make([]byte, proto.LargestValue-100))
+		_, err := c.Set(t.Context(), "/big", Missing, make([]byte, proto.MaxValue-100))
 		assert.T(t, errors.Is(err, ErrLost), err)
 		took := time.Since(begun)
-		most := maxSilent*DefaultKeepalive + proto.LargestValue*time.Second/slowest
+		most := maxSilent*DefaultKeepalive + proto.MaxValue*time.Second/slowest
 		assert.T(t, took > maxSilent*DefaultKeepalive && took <= most, took)
 		c.Close()
 	})

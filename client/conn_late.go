@@ -128,7 +128,7 @@ func (c *conn) notePartialAnswer(now reconnect.Time) {
 	if frame != 0 && received != l.received {
 		bytes := c.bytesInTransitLocked()
 		if frame == l.frame {
-			bytes = proto.LargestValue
+			bytes = proto.MaxValue
 		}
 		for kind := range l.backlogs {
 			l.backlogs[kind].NoteProgress(now, bytes)

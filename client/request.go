@@ -91,7 +91,7 @@ func (q *request) valueSize() int {
 // fitsFrame reports whether a frame has room for the request plus more bytes. more must not exceed
 // stampRoom.
 func (q *request) fitsFrame(more int) bool {
-	return len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.LargestValue ||
+	return len(q.msg.Steps) == 0 && q.msg.Page == nil && len(q.path)+len(q.msg.Value) <= proto.MaxValue ||
 		q.msg.SizeVT()+more <= proto.MaxFrame
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -209,7 +210,7 @@ func TestSettleOfTheImpossible(t *testing.T) {
 	c := startNode(t, steadyConfig()).pinnedClient(t)
 	_, err := c.Settle(shortContext(t), "bad", 7, []byte("x"))
 	assert.T(t, errors.Is(err, ErrBadPath) && !errors.Is(err, ErrOutcomeUnknown), err)
-	_, err = c.Settle(shortContext(t), "/f", 7, make([]byte, proto.LargestValue+1))
+	_, err = c.Settle(shortContext(t), "/f", 7, make([]byte, proto.MaxValue+1))
 	assert.T(t, errors.Is(err, ErrValueTooLarge) && !errors.Is(err, ErrOutcomeUnknown), err)
 }
 

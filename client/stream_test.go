@@ -258,7 +258,7 @@ func isStreamFull(s *stream) bool {
 	for n > 1 && s.queue[s.head+n-2].has(proto.Response_MORE) {
 		n-- // the last revision counts as one answer
 	}
-	if n > maxQueue || s.bytes > maxQueueBytes+proto.LargestValue {
+	if n > maxQueue || s.bytes > maxQueueBytes+proto.MaxValue {
 		panic("the queue has no bound")
 	}
 	return s.state != streamOpen

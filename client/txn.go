@@ -11,11 +11,11 @@ import (
 
 // MostSteps is the maximum number of steps in a transaction. Its values together may be as large as
 // a single value.
-const MostSteps = proto.MostSteps
+const MostSteps = proto.MaxSteps
 
 // MaxSteps is not the maximum: that is [MostSteps]. It is the number of steps that a cluster accepts while
 // its /ctl/format is 0, without raising that format.
-const MaxSteps = proto.MaxSteps
+const MaxSteps = proto.MaxStepsOfFormat0
 
 // Txn is a list of checks and changes. [Client.Commit] applies them all at one revision, or none.
 // Each step sees the store as it was before the transaction, so steps cannot depend on each other.

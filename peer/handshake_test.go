@@ -49,7 +49,7 @@ func (r *running) enter(t *testing.T, secret string) *client.Client {
 // the client may do, even if it forwards the write. Values may be large.
 func TestGuardedCluster(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		large := strings.Repeat("x", proto.LargestValue)
+		large := strings.Repeat("x", proto.MaxValue)
 		cfg := guardedConfig(t, "rw", "ro")
 		first := start(t, cfg())
 		nodes := []*running{first, start(t, cfg(first.Started.Addr))}

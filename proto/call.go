@@ -194,10 +194,10 @@ func (s *CallStep) Changes() bool {
 // Sets reports whether the step sets a file.
 func (s *CallStep) Sets() bool { return s.Kind == Step_SET || s.Kind == Step_SET_PERSISTENT }
 
-// nextStep adds a step. If there are too many, it keeps MostSteps + 1 of them, so that the server
+// nextStep adds a step. If there are too many, it keeps MaxSteps + 1 of them, so that the server
 // notices.
 func (c *Call) nextStep() *CallStep {
-	if len(c.Steps) <= MostSteps {
+	if len(c.Steps) <= MaxSteps {
 		c.Steps = append(c.Steps, CallStep{})
 	}
 	return &c.Steps[len(c.Steps)-1]

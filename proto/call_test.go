@@ -96,13 +96,13 @@ func flat(m *Request) Call {
 
 	var steps []CallStep
 	for i, st := range m.Steps {
-		if i <= MostSteps || i == len(m.Steps)-1 {
+		if i <= MaxSteps || i == len(m.Steps)-1 {
 			steps = append(steps, flatStep(st))
 		}
 	}
 
-	if len(steps) > MostSteps+1 { // of too many, the last stands at the end
-		steps = append(steps[:MostSteps], steps[len(steps)-1])
+	if len(steps) > MaxSteps+1 { // of too many, the last stands at the end
+		steps = append(steps[:MaxSteps], steps[len(steps)-1])
 	}
 	var page []byte
 	if m.Page != nil {
@@ -221,7 +221,7 @@ func TestDecodeManySteps(t *testing.T) {
 	var c Call
 	frame := bytes.Repeat([]byte{0x92, 1, 0}, 1<<20)
 	assert.Equal(t, nil, c.Decode(frame))
-	assert.T(t, len(c.Steps) == MostSteps+1 && cap(c.Steps) < 4*MostSteps, cap(c.Steps))
+	assert.T(t, len(c.Steps) == MaxSteps+1 && cap(c.Steps) < 4*MaxSteps, cap(c.Steps))
 }
 
 func TestDecodeAllocatesNothing(t *testing.T) {

@@ -117,10 +117,10 @@ func TestInputGrowsWithBytesNotWithHeaders(t *testing.T) {
 
 func TestLargeInputBufferIsGivenBack(t *testing.T) {
 	onEach(t, ConnConfig{}, func(t *testing.T, c *Conn, other net.Conn) {
-		big := AppendFrame(nil, request(1, make([]byte, LargestValue)))
+		big := AppendFrame(nil, request(1, make([]byte, MaxValue)))
 		go other.Write(big)
 		readFrames(t, c, 1)
-		assert.T(t, len(c.input.buf) >= LargestValue)
+		assert.T(t, len(c.input.buf) >= MaxValue)
 		go other.Write(AppendFrame(nil, request(2, nil)))
 		readFrames(t, c, 1)
 		assert.T(t, len(c.input.buf) <= keepBuffer, len(c.input.buf))

@@ -16,7 +16,7 @@ const (
 	DetailOverQuota      = "over quota"                      // the text of store.ErrQuota
 	DetailDenied         = "permission denied"               // the request needs a secret, or another one
 	DetailNoJournals     = "recovery is off"                 // a durable write needs journals
-	DetailValueTooLarge  = "value too large"                 // above LargestValue, or the node's own limit
+	DetailValueTooLarge  = "value too large"                 // above MaxValue
 	DetailOldNodes       = "some nodes are too old for this" // the write needs a newer format of mutations
 )
 

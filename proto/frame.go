@@ -12,11 +12,11 @@ import (
 
 // The default limits and port.
 const (
-	MaxFrame     = 4 << 20 // bytes of a message in a frame, without its header
-	LargestValue = 2 << 20 // bytes of a file's value, or of all values in a transaction
-	MostSteps    = 512     // the maximum number of steps in a transaction
-	MaxSteps     = 128     // not the maximum, which is MostSteps: the steps of a mutation of format 0
-	DefaultPort  = "8046"  // where a node listens by default
+	MaxFrame          = 4 << 20 // bytes of a message in a frame, without its header
+	MaxValue          = 2 << 20 // bytes of a file's value, or of all values in a transaction
+	MaxSteps          = 512     // the maximum number of steps in a transaction
+	MaxStepsOfFormat0 = 128     // the steps of a mutation of format 0
+	DefaultPort       = "8046"  // where a node listens by default
 )
 
 // beginsTLS is the start of a TLS connection: a handshake record of version 3.

@@ -134,6 +134,3 @@ func (b *ReadBufferBudget) releaseBytes(bytes int) {
 	b.mu.Unlock()
 	endBulky(oldest)
 }
-
-// Bulk is the former name of ReadBufferBudget.
-type Bulk = ReadBufferBudget

@@ -13,7 +13,7 @@ const (
 	ReasonOverQuota      Reason = "OVER_QUOTA"        // the write would exceed a quota
 	ReasonDenied         Reason = "PERMISSION_DENIED" // the request needs a secret, or another one
 	ReasonNoJournals     Reason = "NO_JOURNALS"       // a durable write needs journals
-	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above LargestValue, or the node's own limit
+	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above MaxValue
 	ReasonOldNodes       Reason = "OLD_NODES"         // the write needs a newer format of mutations
 	ReasonStaleStamp     Reason = "STALE_STAMP"       // this attempt wrote nothing; earlier ones may have
 	ReasonRecovered      Reason = "RECOVERED"         // the watch cannot cross a recovery

@@ -34,7 +34,7 @@ func withHiddenFiles(t *testing.T) *twins {
 	w.setRules("read /**/shown")
 	for range 40 { // enough for a rest
 		var steps []store.Step
-		for range proto.MaxSteps {
+		for range proto.MaxStepsOfFormat0 {
 			steps = append(steps, store.Step{
 				Kind: store.Set,
 				Path: fmt.Sprintf("/hidden/%d/%d", len(w.log), len(steps)),
@@ -112,7 +112,7 @@ func TestSearchesWithoutRestsCount(t *testing.T) {
 			w.user.recv()
 			poll.Until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
 		}
-		assert.Equal(t, rights.SearchPart/proto.MaxSteps, searches, name)
+		assert.Equal(t, rights.SearchPart/proto.MaxStepsOfFormat0, searches, name)
 	}
 
 	w := withLongSearches(t)

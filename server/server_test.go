@@ -79,7 +79,7 @@ func TestHalfLargeRequestsMakeRoom(t *testing.T) {
 func TestSilentClientsHoldLittle(t *testing.T) {
 	h := start(t, nil)
 	const clients = 10
-	large := a(write).path("/a").rev(0).session(strings.Repeat("x", proto.LargestValue)) // which SET ignores
+	large := a(write).path("/a").rev(0).session(strings.Repeat("x", proto.MaxValue)) // which SET ignores
 	before := heap()
 	for range clients {
 		c := dial(t, h)
@@ -88,7 +88,7 @@ func TestSilentClientsHoldLittle(t *testing.T) {
 			c.recv()
 		}
 	}
-	poll.Until(t, "their memory is given back", func() bool { return heap() < before+clients*proto.LargestValue/4 })
+	poll.Until(t, "their memory is given back", func() bool { return heap() < before+clients*proto.MaxValue/4 })
 	runtime.KeepAlive(large) // it counts in before
 }
 

@@ -51,7 +51,7 @@ func TestSessions(t *testing.T) {
 		one("bad session", a(eset).path("/e/g").rev(0).session("s/s"), "flags 3 BAD_PATH"),
 		one("a path whose link is too long",
 			a(eset).path("/"+strings.Repeat("e", store.MaxPath-2)).rev(0).session("s"), "flags 3 BAD_PATH"),
-		one("too large", a(eset).path("/e/g").rev(0).session("s").value(strings.Repeat("x", proto.LargestValue)),
+		one("too large", a(eset).path("/e/g").rev(0).session("s").value(strings.Repeat("x", proto.MaxValue)),
 			"flags 3 OTHER (value too large)"),
 
 		one("SET keeps it ephemeral", a(write).path("/e/f").rev(-1).value("w"), "flags 3 rev 17"),

@@ -25,11 +25,11 @@ func TestTxn(t *testing.T) {
 	h := startFilled(t) // at 7
 	c := dial(t, h)
 	many := a(txn)
-	for i := range proto.MostSteps + 1 {
+	for i := range proto.MaxSteps + 1 {
 		many.step(stepSet, fmt.Sprint("/m", i), 0, "")
 	}
 
-	half := strings.Repeat("x", proto.LargestValue/2)
+	half := strings.Repeat("x", proto.MaxValue/2)
 	for _, r := range []row{
 		one("all",
 			a(txn).step(stepOf, "/a", 5, "").step(stepSet, "/a", 5, "x").step(stepDel, "/d/x", -1, "").step(stepSet,
@@ -85,7 +85,7 @@ func TestTxnOfRanges(t *testing.T) {
 	const compare, compareRange, delRange = proto.Step_COMPARE, proto.Step_COMPARE_RANGE, proto.Step_DEL_RANGE
 	h := startFilled(t) // at 7
 	c := dial(t, h)
-	half := strings.Repeat("x", proto.LargestValue/2)
+	half := strings.Repeat("x", proto.MaxValue/2)
 	for _, r := range []row{
 		one("the format", a(write).path("/ctl/format").rev(-1).value("1"), "flags 3 rev 8"),
 		one("a new file", a(write).path("/n").rev(0).value("n"), "flags 3 rev 9"),

@@ -31,7 +31,7 @@ func TestHalfClosedSearches(t *testing.T) {
 	n.setRules("read /**/shown")
 	for i := range 40 { // enough for a rest
 		var steps []store.Step
-		for k := range proto.MaxSteps {
+		for k := range proto.MaxStepsOfFormat0 {
 			steps = append(steps, store.Step{
 				Kind: store.Set,
 				Path: fmt.Sprintf("/services/%d/%d", i, k),

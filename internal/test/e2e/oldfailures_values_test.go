@@ -23,9 +23,9 @@ func TestValuesOf3KBAnd1MB(t *testing.T) {
 	// On a busy machine these values overload the nodes. The meter of stalls does not see that,
 	// since the scheduler prefers a probe that mostly sleeps.
 	noteFault(t)
-	most := string(noise(rand.New(rand.NewPCG(3, 4)), proto.LargestValue+1))
+	most := string(noise(rand.New(rand.NewPCG(3, 4)), proto.MaxValue+1))
 	for _, n := range nodes {
-		for _, size := range []int{3_000, 1_000_000, proto.LargestValue} {
+		for _, size := range []int{3_000, 1_000_000, proto.MaxValue} {
 			path, value := fmt.Sprintf("/large/%s/%d", n.Name, size), most[:size]
 			rev := set(t, n.c, path, client.Missing, value)
 			for _, from := range nodes {

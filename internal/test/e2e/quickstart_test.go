@@ -112,7 +112,7 @@ func TestExitStatus(t *testing.T) {
 		{"doozer get /missing", 22},
 		{"doozer stat /missing", 22},
 		{"doozer get -r 0 /d/file", 4},
-		{fmt.Sprintf("head -c %d /dev/zero | doozer set /big -1", proto.LargestValue+1), 127},
+		{fmt.Sprintf("head -c %d /dev/zero | doozer set /big -1", proto.MaxValue+1), 127},
 		{"doozer juggle", 64},
 		{"doozer set /d/file </dev/null", 64},
 		{"doozer get -x /d/file", 64},
@@ -126,8 +126,8 @@ func TestExitStatus(t *testing.T) {
 
 	out, errs, status := shell(t, n.addr, "doozer")
 	assert.T(t, status == 64 && out == "" && strings.Contains(errs, "\n    get <path> "), status, out, errs)
-	prints(t, n.addr, fmt.Sprintf("head -c %d /dev/zero | doozer set /big -1", proto.LargestValue))
-	assert.Equal(t, fmt.Sprint(proto.LargestValue), strings.Fields(prints(t, n.addr, "doozer stat /big"))[1])
+	prints(t, n.addr, fmt.Sprintf("head -c %d /dev/zero | doozer set /big -1", proto.MaxValue))
+	assert.Equal(t, fmt.Sprint(proto.MaxValue), strings.Fields(prints(t, n.addr, "doozer stat /big"))[1])
 }
 
 // oneLine reports whether s is one line that begins with prefix.

@@ -63,7 +63,7 @@ func editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 		return fmt.Errorf("edit %s: nothing was written: %w", path, cmp.Or(err, readErr))
 	}
 	text = trimAddedLineEnd(old, text)
-	if err == nil && len(text) > proto.LargestValue {
+	if err == nil && len(text) > proto.MaxValue {
 		err = client.ErrValueTooLarge
 	}
 
@@ -107,7 +107,7 @@ func readDraft(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, int64(proto.LargestValue+len("\r\n")+1)))
+	return io.ReadAll(io.LimitReader(f, int64(proto.MaxValue+len("\r\n")+1)))
 }
 
 // trimAddedLineEnd removes the LF or CR LF with which an editor ends the last line, if the old value

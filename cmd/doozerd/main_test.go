@@ -16,6 +16,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/store"
@@ -206,7 +207,7 @@ func TestPageByName(t *testing.T) {
 	}, nil)
 	defer f.close()
 
-	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st}))
+	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st, Local: &apitest.Node{Tree: st}}))
 	for host, want := range map[string]int{
 		"doozer.example": http.StatusOK, "doozer.example:8080": http.StatusOK, "other.example": http.StatusForbidden,
 	} {
@@ -258,7 +259,7 @@ func TestPagesFinishRequests(t *testing.T) {
 	}
 
 	finish := begin()
-	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st}))
+	assert.Equal(t, nil, f.serveNode(peer.Started{ID: "id", Cluster: "c", Store: st, Local: &apitest.Node{Tree: st}}))
 	assert.Equal(t, http.StatusServiceUnavailable, finish())
 	finish = begin()
 	f.stopNode()

@@ -65,7 +65,11 @@ func startParent(t *testing.T, cfg client.Config, flags ...string) *parentNode {
 	if f := cfg.TLS; f.Cert != "" {
 		flags = append(flags, "-tlsca", f.CA, "-tlscert", f.Cert, "-tlskey", f.Key)
 	}
-	p, addr := startNodeIn(t, append(installAsChild(t), "DOOZER_RWSECRET="+cfg.Secret), flags...)
+	env := installAsChild(t)
+	if cfg.Secret != "" {
+		env = append(env, "DOOZER_RWSECRET="+cfg.Secret)
+	}
+	p, addr := startNodeIn(t, env, flags...)
 	cfg.Pinned = true
 	c, err := cfg.Dial(patientContext(t), addr)
 	assert.Equal(t, nil, err)

@@ -254,7 +254,10 @@ func TestWrongUserCA(t *testing.T) {
 	} {
 		check := exec.Command("doozerd", "-check", "-l", "127.0.0.1:0", "-w", "false", "-etcd", ":0", "-etcdca", c.ca,
 			"-tlsca", own.CA, "-tlscert", own.Cert, "-tlskey", own.Key)
-		check.Env = append(installAsChild(t), "DOOZER_RWSECRET="+c.secret)
+		check.Env = installAsChild(t)
+		if c.secret != "" {
+			check.Env = append(check.Env, "DOOZER_RWSECRET="+c.secret)
+		}
 		out, err := check.CombinedOutput()
 		assert.NotEqual(t, nil, err)
 		require.Contains(t, string(out), c.want)

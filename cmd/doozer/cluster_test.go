@@ -137,8 +137,12 @@ func startNode(ctx context.Context, ts *testscript.TestScript, name string, flag
 	usual := []string{"-l", addrs[0], "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
 	usual = append(usual, strings.Fields(ts.Getenv("NODE_FLAGS"))...)
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
-	cmd.Env = append(os.Environ(), secretenv.RWVariable+"="+ts.Getenv(secretenv.RWVariable),
-		secretenv.ROVariable+"="+ts.Getenv(secretenv.ROVariable))
+	cmd.Env = os.Environ()
+	for _, variable := range []string{secretenv.RWVariable, secretenv.ROVariable} {
+		if secret := ts.Getenv(variable); secret != "" {
+			cmd.Env = append(cmd.Env, variable+"="+secret)
+		}
+	}
 	p, err := testcluster.Start(name, cmd)
 	ts.Check(err)
 	ts.Defer(p.Kill)

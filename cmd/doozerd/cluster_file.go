@@ -65,7 +65,7 @@ func (v *clusterFileVerb) run(ctx context.Context, args []string, stdout, stderr
 // updateFile writes the current members into an existing cluster file.
 func (v *clusterFileVerb) updateFile(ctx context.Context, path string) error {
 	const another = "Nothing was changed. To write a new file, give another name"
-	c, err := readClusterToChange(path, v.errs)
+	c, err := readClusterToChange(path)
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, another)
 	}

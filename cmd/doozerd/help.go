@@ -86,7 +86,7 @@ func program() *cli.Program {
 					Text: "the secret for metrics and health only; also with _FILE",
 				},
 			},
-			Notes: "All nodes of a cluster need the same secrets.\n",
+			Notes: "All nodes of a cluster need the same secrets. An empty secret is an error,\nunless -open-writes or -open-reads is set.\n",
 		},
 		cli.Topic{
 			Title: "Exit status",

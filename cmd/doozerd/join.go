@@ -113,7 +113,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 // installed.
 func (v *joinVerb) makePlan(ctx context.Context, path string) (plan *setup.Plan, err error) {
 	var inFile error
-	v.cluster, inFile = readCluster(path, v.errs)
+	v.cluster, inFile = readCluster(path)
 	v.machine, err = openMachine(ctx, v.dir, v.backup)
 	if v.cluster == nil || err != nil {
 		return nil, errors.Join(inFile, err)

@@ -11,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -189,7 +190,19 @@ func (opt *options) readSecrets(stderr io.Writer) (err error) {
 	if err == nil && opt.openWrites {
 		opt.peer.Secrets = opt.peer.Secrets.Optional()
 	}
-	return err
+	return cmp.Or(err, opt.checkEmptySecrets())
+}
+
+// checkEmptySecrets returns an error if an empty variable would open the node without a flag that asks
+// for that.
+func (opt *options) checkEmptySecrets() error {
+	if opt.openWrites {
+		return nil
+	}
+	if err := secrets.CheckNotEmpty(secretenv.RWVariable, "-open-writes"); err != nil || opt.peer.OpenReads {
+		return err
+	}
+	return secrets.CheckNotEmpty(secretenv.ROVariable, "-open-reads")
 }
 
 // reportCheck prints the result of a check, and returns the exit status.

@@ -58,11 +58,11 @@ or a package is too old for this release: see doozer help doc/upgrade.md.
 `}
 }
 
-func (v *rollVerb) run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+func (v *rollVerb) run(ctx context.Context, args []string, stdout, _ io.Writer) error {
 	if len(args) != 1 {
 		return cli.UsageError("give the cluster file")
 	}
-	c, err := readCluster(args[0], stderr)
+	c, err := readCluster(args[0])
 	if err != nil {
 		return err
 	}

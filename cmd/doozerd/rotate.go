@@ -61,7 +61,7 @@ func (v *rotateVerb) run(ctx context.Context, args []string, stdout, stderr io.W
 	}
 	step := setup.Step(args[0])
 	v.path, v.console = args[1], console{stdout, stderr}
-	if v.cluster, err = readClusterToChange(v.path, stderr); err != nil {
+	if v.cluster, err = readClusterToChange(v.path); err != nil {
 		return err
 	}
 	taken, err := v.cluster.HasTaken(step)

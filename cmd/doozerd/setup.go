@@ -109,15 +109,16 @@ func parseCluster(path, text string) (*setup.Cluster, error) {
 
 // readClusterToChange reads a cluster file that the subcommand is going to rewrite. So it refuses
 // standard input, and anything else that is not a regular file.
-func readClusterToChange(path string, stderr io.Writer) (*setup.Cluster, error) {
+func readClusterToChange(path string) (*setup.Cluster, error) {
 	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
 		return nil, cli.Usagef("%s is not a regular file, so it cannot be changed", path)
 	}
-	return readCluster(path, stderr)
+	return readCluster(path)
 }
 
-// readCluster reads a cluster file, or standard input for "-". See setup.Parse.
-func readCluster(path string, stderr io.Writer) (*setup.Cluster, error) {
+// readCluster reads a cluster file, or standard input for "-". It refuses a file that every user of the
+// machine can read. See setup.Parse.
+func readCluster(path string) (*setup.Cluster, error) {
 	if path == "-" {
 		if term.IsTerminal(int(os.Stdin.Fd())) {
 			return nil, cli.UsageError("standard input is a terminal: redirect the cluster file to it, without ssh -t")
@@ -130,14 +131,13 @@ func readCluster(path string, stderr io.Writer) (*setup.Cluster, error) {
 	}
 
 	text, err := textfile.Read(path)
+	if err == nil {
+		err = secretenv.CheckPrivate(path)
+	}
 	if err != nil {
 		return nil, err
 	}
-	c, err := parseCluster(path, text)
-	if err == nil && secretenv.CheckPrivate(path) != nil {
-		fmt.Fprintf(stderr, "doozerd: warning: all users of this machine can read the secrets in %s\n", path)
-	}
-	return c, err
+	return parseCluster(path, text)
 }
 
 // openMachine reads the machine's files from dir (-dir), or from the package's /etc/doozer if dir is "".

@@ -47,6 +47,8 @@ func TestInit(t *testing.T) {
 	expect(1, "init prod db1", "prod.cluster exists")
 	second, _ := os.ReadFile("prod.cluster")
 	assert.Equal(t, first, second)
+	assert.Equal(t, nil, os.Chmod("prod.cluster", 0o644))
+	expect(1, "join -dir n prod.cluster", "chmod o= prod.cluster")
 }
 
 // The place decides between an old and a new name. In the environment, the new name wins.
@@ -75,6 +77,30 @@ func TestUnusableSecretsFile(t *testing.T) {
 	for _, text := range []string{"", "DOOZER_RWSECRET=\n", "Environment=DOOZER_RWSECRET=a\n"} {
 		assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte(text), 0o600))
 		assert.NotEqual(t, nil, opt.readSecrets(t.Output()), text)
+	}
+}
+
+// A node is open only on purpose, and not by a variable that was not expanded.
+func TestSecretsThatOpenTheNode(t *testing.T) {
+	for _, c := range []struct{ env, flag, says string }{
+		{"DOOZER_RWSECRET=", "", "add -open-writes"},
+		{"DOOZER_RWSECRET_FILE=", "-open-reads", "DOOZER_RWSECRET_FILE is empty"},
+		{"DOOZER_RWSECRET=a,DOOZER_ROSECRET=", "", "add -open-reads"},
+		{"DOOZER_RWSECRET=$(openssl rand -hex 24)", "", "Nothing expands"},
+		{"DOOZER_RWSECRET=aDOOZER_ROSECRET=b", "", "a line break is missing"},
+		{"DOOZER_RWSECRET=,DOOZER_ROSECRET=", "-open-writes", ""},
+		{"DOOZER_RWSECRET=a,DOOZER_ROSECRET=", "-open-reads", ""},
+		{"DOOZER_RWSECRET=a,DOOZER_RWSECRET_FILE=,DOOZER_RWSECRET_OLD=$SECRET", "", ""},
+	} {
+		t.Run(c.env, func(t *testing.T) {
+			for pair := range strings.SplitSeq(c.env, ",") {
+				name, value, _ := strings.Cut(pair, "=")
+				t.Setenv(name, value)
+			}
+			status, out := exit(t, strings.Fields("-check -l 127.0.0.1:0 -w false "+c.flag)...)
+			assert.Equal(t, c.says == "", status == 0, out)
+			assert.T(t, strings.Contains(out, c.says), out)
+		})
 	}
 }
 

@@ -1,7 +1,9 @@
 package secrets
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,16 +12,16 @@ import (
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// The checks in this file find secrets that differ from what their author meant. They cause warnings and
-// not errors, because a running cluster may already use such a secret.
+// The checks in this file find secrets that differ from what their author meant.
 
 var (
 	// unitSetting matches the directives by which a systemd unit loads secrets from other files.
 	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
 
 	// unexpanded matches a secret that was meant to be replaced: a command, a variable, or a
-	// placeholder of the manual or a template.
-	unexpanded = regexp.MustCompile("\\$[({]|^\\$[A-Z_a-z]+$|`.*`|^<.*>$|\\{\\{.*\\}\\}")
+	// placeholder of the manual or a template. A random secret with some of these characters passes.
+	unexpanded = regexp.MustCompile(`\$\([\w /.-]+\)|\$\{\w+\}|\{\{.*\}\}|` +
+		"^(\\$[({].*[)}]|\\$[A-Z_a-z]+|`.*`|<.*>)$")
 
 	// joinedSecret matches a secret to which another one was appended without a line feed.
 	joinedSecret = regexp.MustCompile(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)
@@ -28,55 +30,70 @@ var (
 	sameInShell = regexp.MustCompile("^('[^']*'|\"[^\"$`]*\"|[^\\s'\"$`;&|<>()\\\\]*)$")
 )
 
-const isUnexpanded = " looks like a command, a variable or a placeholder. Nothing expands it, so the secret is " +
-	"this very text, which others can guess. Replace it: doozer help doc/security.md#rotate-a-secret"
-
-// doubtOf returns a warning if a secret looks like a mistake, or "". The caller puts the variable's name
-// before the warning.
-func doubtOf(secret string) string {
-	if later := joinedSecret.FindStringSubmatch(secret); later != nil {
-		return " contains the line of " + later[1] + ", which is therefore not set: a line break is missing. " +
-			"If nodes run with this secret, replace it: doozer help doc/security.md#rotate-a-secret"
+// checkMeant returns an error if the secret in a node's variable is a mistake that leaves the cluster
+// unprotected. An old secret passes, so that a running cluster can rotate such a secret away.
+func checkMeant(variable, secret string) error {
+	const replace = "If nodes run with this secret, rotate it: doozer help doc/security.md#rotate-a-secret"
+	switch later := joinedSecret.FindStringSubmatch(secret); {
+	case strings.HasSuffix(variable, "_OLD"), variable == secretenv.UserVariable:
+	case later != nil:
+		return fmt.Errorf("%s contains the line of %s, which is therefore not set: a line break is missing. %s",
+			variable, later[1], replace)
+	case unexpanded.MatchString(secret):
+		return fmt.Errorf("%s looks like a command, a variable or a placeholder. Nothing expands it, so others "+
+			"could guess the secret. %s", variable, replace)
 	}
-	if unexpanded.MatchString(secret) {
-		return isUnexpanded
-	}
-	return ""
+	return nil
 }
 
-// findDoubts returns a warning for each line of a systemd EnvironmentFile that does not set the secret
-// that it seems to set. Each warning begins with the line number.
-func findDoubts(text string) (doubts []string) {
-	if err := textfile.CheckLineBreaks("1", text); err != nil {
-		return []string{err.Error()}
+// CheckNotEmpty returns an error if a secret's variable, or that of its file, is in the environment
+// without a value, and the other one does not supply the secret. flag is the node's flag that turns the
+// secret off on purpose.
+func CheckNotEmpty(variable, flag string) error {
+	for _, name := range []string{variable, variable + "_FILE"} {
+		if _, isPresent := os.LookupEnv(name); isPresent && !IsSet(variable) {
+			return fmt.Errorf("%s is empty, so clients would need no secret: is a variable not set? "+
+				"For an open node, unset it, or add %s", name, flag)
+		}
 	}
-	before := make(map[string]string)
+	return nil
+}
+
+// checkSecretLines checks that the lines of a systemd EnvironmentFile set the secrets that they seem to
+// set. A mistake that leaves the cluster unprotected is an error, and any other one a warning.
+func checkSecretLines(path, text string, warn func(text string)) error {
+	if err := textfile.CheckLineBreaks(path, text); err != nil {
+		return err
+	}
+	var misplaced error
+	set := make(map[string]string)
 	for i, line := range textfile.Lines(text) {
+		at := fmt.Sprintf("%s:%d: ", path, i+1)
 		name, value, _ := strings.Cut(line, "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 		if unitSetting.MatchString(name) {
-			doubts = append(doubts, fmt.Sprintf("%d: %s works only in a unit, and sets no secret here", i+1, name))
+			misplaced = errors.New(at + name + " works only in a unit, and sets no secret here: remove the line")
 		}
 		if !slices.Contains(secretenv.Variables(), name) {
 			continue
 		}
 
-		secret, doubt := textfile.Value(value), ""
-		switch {
-		case secret == "" && !strings.HasSuffix(name, "_OLD"):
-			doubt = " is empty, so it counts as not set"
-		case doubtOf(secret) != "":
-			doubt = doubtOf(secret)
+		secret := textfile.Value(value)
+		switch err := checkMeant(name, secret); {
+		case err != nil:
+			return fmt.Errorf("%s%w", at, err)
+		case secret == "" && (name == secretenv.RWVariable || name == secretenv.ROVariable):
+			warn(at + name + " is empty: a node refuses that, unless it is open on purpose")
 		case !sameInShell.MatchString(value):
-			doubt = " may not be the secret that it seems: systemd keeps comments, $ and ; as a part of it, and " +
-				"drops backslashes. Put the secret in single quotes, with nothing after them"
-		case before[name] != "" && before[name] != secret:
-			doubt = " is set twice, and only the last line counts"
+			warn(at + name + " may not be the secret that it seems: systemd keeps comments, $ and ; as a part " +
+				"of it, and drops backslashes. Put the secret in single quotes, with nothing after them")
+		case set[name] != "" && set[name] != secret:
+			warn(at + name + " is set twice, and only the last line counts")
 		}
-		if doubt != "" {
-			doubts = append(doubts, fmt.Sprintf("%d: %s%s", i+1, name, doubt))
-		}
-		before[name] = secret
+		set[name] = secret
 	}
-	return doubts
+	if set[secretenv.RWVariable] == "" || set[secretenv.ROVariable] == "" {
+		return misplaced
+	}
+	return nil
 }

@@ -27,7 +27,8 @@ import (
 func FromFiles(stderr io.Writer) error { return prepare(stderr, false) }
 
 // ForNode loads a node's secrets into the environment, as FromFiles does for a tool. But a misspelt name
-// of a secret or of a TLS setting is an error, because the node would be open to all.
+// of a secret or of a TLS setting is an error, because the node would be open to all. So is a secret
+// that others can guess: see checkMeant.
 func ForNode(stderr io.Writer) error { return prepare(stderr, true) }
 
 func prepare(stderr io.Writer, node bool) error {
@@ -43,8 +44,8 @@ func prepare(stderr io.Writer, node bool) error {
 		if err != nil {
 			return err
 		}
-		if doubt := doubtOf(s.Text); node && doubt != "" { // like systemd, "docker run --env-file" expands no variables
-			warn(name + doubt)
+		if err := checkMeant(name, s.Text); node && err != nil { // "docker run --env-file" expands no variables
+			return err
 		}
 		values[name] = cmp.Or(s.Text, values[name])
 		if isCluster := name == secretenv.RWVariable || name == secretenv.ROVariable; isCluster && s.Text != s.Literal {

@@ -24,7 +24,7 @@ const firstSecretHint = `If the cluster has run without a secret so far, also ad
 
 // CheckUnitFile returns an error if systemd would ignore a line of an EnvironmentFile. systemd
 // starts a service in spite of such a line, and a node without its secrets is open to all. A
-// missing file is no error. It warns of lines that set another secret than they seem to. No
+// missing file is no error. It also checks that lines set the secrets that they seem to. No
 // message contains the text of the file.
 func CheckUnitFile(path string, warn func(text string)) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -38,16 +38,13 @@ func CheckUnitFile(path string, warn func(text string)) error {
 }
 
 // CheckUnitText returns an error if systemd would ignore a line of text, the content of an
-// EnvironmentFile, and warns of lines that set another secret than they seem to. path appears only in
+// EnvironmentFile, and checks that lines set the secrets that they seem to. path appears only in
 // the messages.
 func CheckUnitText(path, text string, warn func(text string)) error {
 	if line, fault := findIgnoredLine(text); fault != "" {
 		return fmt.Errorf("%s:%d: %s. %s", path, line, fault, firstSecretHint)
 	}
-	for _, doubt := range findDoubts(text) {
-		warn(path + ":" + doubt)
-	}
-	return nil
+	return checkSecretLines(path, text, warn)
 }
 
 const (

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,8 +68,9 @@ func TestUnitFileThatCannotBeRead(t *testing.T) {
 func TestLinesThatSetAnotherSecret(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "secrets")
 	for value, says := range map[string]string{
-		"hush+/==": "", "'hush $a #'": "", `"hush b"`: "",
-		"$(hush -hex 24)": "Nothing expands", `"${hush}"`: "Nothing expands", "`hush`": "Nothing expands",
+		"hush+/==": "", "'hush $a #'": "", `"hush b"`: "", "'h`u$(s`h${'": "",
+		"hush\nDOOZER_RWSECRET_OLD='$(hush)'": "",
+		"$(hush -hex 24)":                     "Nothing expands", `"${hush}"`: "Nothing expands", "`hush`": "Nothing expands",
 		"$hush": "Nothing expands", "<hush>": "Nothing expands", "{{ hush }}": "Nothing expands",
 		"hush # note": "single quotes", "hush;": "single quotes", `hush\a`: "single quotes",
 		"": "is empty", "hush\nDOOZER_RWSECRET=b": "secrets:2: DOOZER_RWSECRET is set twice",
@@ -76,7 +78,11 @@ func TestLinesThatSetAnotherSecret(t *testing.T) {
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte("DOOZER_RWSECRET="+value+"\n"), 0o600))
 		said := ""
-		assert.Equal(t, nil, CheckUnitFile(path, func(text string) { said += text }))
+		err := CheckUnitFile(path, func(text string) { said += text })
+		assert.Equal(t, says == "Nothing expands" || says == "only in a unit", err != nil, value, err)
+		if err != nil {
+			said = err.Error()
+		}
 		assert.Equal(t, says == "", said == "", value, said)
 		assert.T(t, strings.Contains(said, says) && !strings.Contains(said, "hush"), value, said)
 	}
@@ -86,8 +92,7 @@ func TestLostLineBreaksAreNamed(t *testing.T) {
 	for _, text := range []string{
 		"DOOZER_RWSECRET=hushDOOZER_ROSECRET=hush\n", "# note DOOZER_RWSECRET=hush DOOZER_ROSECRET=hush\n",
 	} {
-		said := ""
-		assert.Equal(t, nil, CheckUnitText("secrets", text, func(text string) { said += text }))
+		said := fmt.Sprint(CheckUnitText("secrets", text, nil))
 		assert.T(t, strings.Contains(said, "line break") && !strings.Contains(said, "hush"), said)
 	}
 }

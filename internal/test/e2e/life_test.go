@@ -222,14 +222,14 @@ func (l *life) adopt() {
 }
 
 func (l *life) refuseSetting() {
-	before := l.run("cksum n?/doozerd.conf n?/secrets; { cat prod.cluster; echo dns = 127.0.0.1:0; } >bad.cluster")
+	before := l.run("umask 077; cksum n?/doozerd.conf n?/secrets; { cat prod.cluster; echo dns = 127.0.0.1:0; } >bad.cluster")
 	for _, i := range l.present {
 		l.refuses(fmt.Sprintf("doozerd join -dir n%d bad.cluster", i), "-dns-open", "Nothing was changed")
 	}
 	assert.Equal(l.t, before, l.run("cksum n?/doozerd.conf n?/secrets"))
 
 	// A new port can be taken back while the node still has the old one.
-	l.run("sed s/%s/%s/ prod.cluster >moved.cluster; doozerd join -dir n0 moved.cluster | grep listen:",
+	l.run("umask 077; sed s/%s/%s/ prod.cluster >moved.cluster; doozerd join -dir n0 moved.cluster | grep listen:",
 		l.Machines[0].Addr, l.Machines[3].Addr)
 	l.run("doozerd join -dir n0 prod.cluster | grep listen:")
 }
@@ -260,7 +260,7 @@ func (l *life) replaceMachines() {
 }
 
 func (l *life) loseFile() {
-	l.run("rm prod.cluster; doozerd cluster-file -dir n4 - >prod.cluster")
+	l.run("umask 077; rm prod.cluster; doozerd cluster-file -dir n4 - >prod.cluster")
 	for _, i := range l.present {
 		l.run("doozerd join -exit-code -dir n%d prod.cluster", i)
 	}

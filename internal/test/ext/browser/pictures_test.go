@@ -41,7 +41,8 @@ type shop struct {
 // startShop starts a cluster that the browser can read without a CA or a password.
 func startShop(t *testing.T) *shop {
 	t.Helper()
-	c := testcluster.ForTest(t, testcluster.Config{Name: "shop", Security: testcluster.NoTLS, Env: []string{"DOOZER_ROSECRET="}})
+	c := testcluster.ForTest(t, testcluster.Config{Name: "shop", Security: testcluster.NoTLS, Env: []string{"DOOZER_ROSECRET="},
+		Settings: []string{"open-reads = true"}})
 	user, err := c.AddUser(t.Context(), "deploy", "write /**")
 	assert.Equal(t, nil, err)
 	deploy, err := user.Dial(t.Context())

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
@@ -28,6 +29,27 @@ func (opt *options) advertiseIfAlone() {
 	if opt.allowAlone && isAlone && cfg.Advertise == "" && err == nil && hostport.IsWildcard(host) {
 		cfg.Advertise = net.JoinHostPort("127.0.0.1", port)
 	}
+}
+
+// useVolume applies -volume. A node that can only join a running cluster cannot have a data directory.
+func (opt *options) useVolume() {
+	cfg := &opt.peer
+	onlyJoins := len(cfg.Attach) > 0 && cfg.Members == 0 || len(cfg.Attach) == 0 && opt.names != ""
+	if opt.volume != "" && cfg.Recover == "" && !onlyJoins && isMountPoint(opt.volume) {
+		cfg.Recover, opt.given["data-dir"] = opt.volume, true
+	}
+}
+
+// isMountPoint reports whether Linux lists a mount at dir. Comparing devices would miss a volume on the
+// file system of the container's root.
+func isMountPoint(dir string) bool {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // without the table, no mount is known
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 4 && fields[4] == filepath.Clean(dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // stayIdle implements -idle: it keeps the process running, without a node, until ctx ends.

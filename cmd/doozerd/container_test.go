@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,22 @@ func TestAllowAlone(t *testing.T) {
 	for _, args := range []string{"-allow-alone=false", "-peers a:1", "-members 3", "-b doozer:?ca=a:1"} {
 		_, err := parse(args)
 		require.ErrorIs(t, err, peer.ErrNotDialable)
+	}
+}
+
+func TestMountedVolumeIsDataDirectory(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the image runs on Linux")
+	}
+	for args, want := range map[string]string{
+		"-volume /proc":                "/proc",
+		"-volume /proc -data-dir data": "data",
+		"-volume /proc -peers a:1":     "",
+		"-volume " + t.TempDir():       "",
+	} {
+		opt, err := parseSettings(strings.Fields(args), io.Discard)
+		assert.Equal(t, nil, err, args)
+		assert.Equal(t, want, opt.peer.Recover, args)
 	}
 }
 

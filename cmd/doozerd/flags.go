@@ -49,6 +49,7 @@ type options struct {
 	hosts      hostList        // additional host names of the web UI
 	webGiven   bool            // -http was given, so the web UI does not fall back to the next free port
 	socket     string          // -journal-socket; "": doozerd starts the journal's writer
+	volume     string          // -volume: the data directory if a volume is mounted there; "": none
 	restore    string          // the snapshot file to bootstrap from; "": none
 	snapshot   *os.File        // the file named by restore, if it is already open
 	manual     string          // a manual page to print instead of running a node
@@ -149,6 +150,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.StringVar(&cfg.Recover, "data-dir", "",
 		"the data `directory`, with the node's journal (write-ahead log and snapshots). After an outage the cluster "+
 			"recovers from the journals automatically")
+	fs.StringVar(&opt.volume, "volume", "",
+		"without -data-dir: use this `directory` as the data directory, if a volume is mounted there. The image sets this")
 	fs.StringVar(&opt.socket, "journal-socket", "",
 		"do not start doozer-backup: a separate service writes the journal, and connects to this unix `socket`")
 	fs.BoolVar(&cfg.BootstrapOnce, "bootstrap-once", false,
@@ -305,6 +308,7 @@ func (opt *options) validate() error {
 		}
 	}
 
+	opt.useVolume()
 	if err := settings.CheckNewFolder(cfg.Recover); err != nil {
 		return fmt.Errorf("-data-dir: %w", err)
 	}

@@ -66,7 +66,8 @@ func program() *cli.Program {
 			Items: []cli.Item{
 				{
 					Name: "DOOZERD_<FLAG>",
-					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. Empty means unset",
+					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. Empty means unset, but is an error for a flag " +
+						"that guards data or access, such as -data-dir or -tlscert",
 				},
 				{
 					Name: "DOOZER_RWSECRET",

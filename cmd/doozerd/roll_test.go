@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -192,5 +193,46 @@ func TestRollLearnsNameOfBackup(t *testing.T) {
 		var said bytes.Buffer
 		assert.Equal(t, 0, run(t.Context(), []string{"join", "-n", "-backup", "-dir", "b", "prod.cluster"}, &said, &said))
 		require.Contains(t, said.String(), " "+flags)
+	}
+}
+
+// A setting with which a node would not start ends a roll before it changes any machine.
+func TestRollNamesRefusedSettings(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir)
+	assert.Equal(t, nil, os.WriteFile("doozer-backup", nil, 0o700)) // join only looks for it
+	addrs, err := freeaddr.ReserveRange("127.0.0.1", 1)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 0, run(t.Context(), []string{"init", "prod", addrs[0]}, io.Discard, io.Discard))
+	assert.Equal(t, 0, run(t.Context(), strings.Fields("join -dir node -http false prod.cluster"), io.Discard, io.Discard))
+	shell := func(_ context.Context, c roll.Command) error {
+		switch c.Args[1] {
+		case "join":
+			assert.Equal(t, "-dry-run", c.Args[2])
+			if run(t.Context(), strings.Fields("join -dir node -dry-run prod.cluster"), c.Stdout, c.Stderr) != 0 {
+				return errors.New("exit status 1")
+			}
+		case "-v":
+			fmt.Fprintln(c.Stdout, "doozerd v1.11.0")
+		case "show":
+			fmt.Fprintln(c.Stdout, "active")
+		case "status":
+			fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.10.0"}}`, addrs[0])
+		}
+		return nil
+	}
+
+	for _, c := range []struct{ file, line, edited, says string }{
+		{"node/doozerd.conf", `data-dir = .*`, "data-dir =", "-data-dir: the value is empty"},
+		{"prod.cluster", `DOOZER_METRICS_SECRET=.*`, "DOOZER_METRICS_SECRET='<secret>'", "DOOZER_METRICS_SECRET looks like"},
+	} {
+		text, err := os.ReadFile(c.file)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, os.WriteFile(c.file, regexp.MustCompile(c.line).ReplaceAll(text, []byte(c.edited)), 0o600))
+		said := fmt.Sprint(roll.Run(t.Context(), roll.Config{Peers: addrs, NoLock: true, Shell: shell, Out: io.Discard}))
+		require.Contains(t, said, c.says)
+		require.Contains(t, said, "Nothing was changed")
+		assert.Equal(t, nil, os.WriteFile(c.file, text, 0o600))
 	}
 }

@@ -51,7 +51,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		return asked, nil
 	}
 
-	beside, err := settings.Places{Prefix: variables, Environ: os.Environ(), FileFlag: "config"}.Read(fs)
+	places := settings.Places{Prefix: variables, Environ: os.Environ(), FileFlag: "config"}
+	beside, err := places.Read(fs)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +65,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	opt, err := buildOptions(append(settings.Args(beside), args...))
 	if err == nil {
 		opt.empty, opt.peer.Command = empty, commandFor(opt, settings.Given(fs))
+		err = places.CheckEmptyVariables(opt.given)
 	} else {
 		err = settings.Blame(beside, err, func(fewer []settings.Setting) error {
 			_, err := buildOptions(append(settings.Args(fewer), args...))
@@ -73,9 +75,8 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	return opt, err
 }
 
-// withoutEmpty separates out the settings that have no value, if their flag may be left out. Templates
-// leave such lines in a settings file. Rejecting them would keep the node from starting, so it
-// logs a warning for each instead.
+// withoutEmpty separates out the settings that have no value, if their default is harmless. Templates
+// leave such lines in a settings file.
 func withoutEmpty(all []settings.Setting) (others, empty []settings.Setting) {
 	for _, s := range all {
 		if s.Value == "" && settings.NodeRow(s.Flag).Has(settings.EmptyIsUnset) {

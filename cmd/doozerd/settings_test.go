@@ -49,6 +49,8 @@ func TestWrongSettings(t *testing.T) {
 	file := settingsFile(t, "c = a/b")
 	for _, c := range []struct{ variable, value, args, says string }{
 		{"DOOZERD_FILL", "soon", "", "DOOZERD_FILL: "},
+		{"DOOZERD_DATA_DIR", "", "", "DOOZERD_DATA_DIR: -data-dir: the value is empty"},
+		{"DOOZERD_TLSCERT", "", "", "DOOZERD_TLSCERT: -tlscert: the value is empty"},
 		{"DOOZERD_HIST", "0", "", "DOOZERD_HIST: "},
 		{"DOOZERD_HISTBYTE", "1", "", "DOOZERD_HISTBYTE: there is no such setting: is it DOOZERD_HISTBYTES?"},
 		{"DOOZERD_LOGLEVEL", "loud", "", "DOOZERD_LOGLEVEL: "},
@@ -92,11 +94,11 @@ func TestEmptyLines(t *testing.T) {
 	check := func(lines string) (int, string) {
 		return exit(t, "-check", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0", "-config", settingsFile(t, lines))
 	}
-	status, out := check("c =\nb =\nadvertise =\nrecover =\ntlsca =\ntlscert = ''\ntlskey =\ndns =")
+	status, out := check("c =\nb =\nadvertise =\ndns-zone = ''\ndns =")
 	assert.Equal(t, 0, status, out)
-	assert.Equal(t, 6, strings.Count(out, "ignoring a setting without a value"), out)
-	assert.T(t, regexp.MustCompile(`setting=tlsca at=\S*doozerd.conf:5`).MatchString(out), out)
-	for _, line := range []string{"members =", "restore =", "a =", "config ="} {
+	assert.Equal(t, 3, strings.Count(out, "ignoring a setting without a value"), out)
+	assert.T(t, regexp.MustCompile(`setting=dns at=\S*doozerd.conf:5`).MatchString(out), out)
+	for _, line := range []string{"members =", "restore =", "a =", "config =", "data-dir =", "recover =", "tlsca =", "dns-user ="} {
 		status, out = check(line)
 		assert.Equal(t, 2, status, line, out)
 	}

@@ -26,6 +26,7 @@ const (
 	TiesMachine                    // a machine that has this setting is taken to belong to a cluster
 	Required                       // every cluster file has the setting
 	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
+	Protects                       // guards data or access, so even an empty variable is an error
 	EmptyIsValue                   // the empty value has a meaning
 	Reloads                        // SIGHUP applies a change, in doozerd's reloadSettings
 	OnlyAtStart                    // the setting no longer matters once the node serves
@@ -63,12 +64,13 @@ func NodeTopics() []Topic {
 			{Name: "hosts", Scope: OftenLocal, Traits: IsList},
 			{Name: "cluster-name", Alias: "c", Traits: Required | FindsNode | TiesMachine | EmptyIsUnset},
 			{Name: "b", Traits: TiesMachine | EmptyIsValue},
-			{Name: "data-dir", Alias: "recover", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
+			{Name: "data-dir", Alias: "recover", Scope: PerMachine, Traits: IsPath | FindsNode | Protects},
+			{Name: "volume", Scope: PerMachine, Traits: IsPath},
 			{Name: "journal-socket", Scope: OftenLocal, Traits: IsPath},
-			{Name: "bootstrap-once", Traits: OnlyAtStart},
+			{Name: "bootstrap-once", Traits: OnlyAtStart | Protects},
 			{Name: "fast-writes", Traits: OnlyAtStart},
 			{Name: "prefer"},
-			{Name: "secrets", Scope: PerMachine, Traits: IsPath | FindsNode | TiesMachine},
+			{Name: "secrets", Scope: PerMachine, Traits: IsPath | FindsNode | TiesMachine | Protects},
 			{Name: "open-reads", Scope: OftenLocal, Traits: OpensAccess},
 			{Name: "open-writes", Traits: OpensAccess},
 		}},
@@ -94,7 +96,7 @@ func NodeTopics() []Topic {
 			{Name: "dns", Traits: Listens | EmptyIsUnset},
 			{Name: "dns-zone", Traits: EmptyIsUnset},
 			{Name: "dns-dir", Traits: EmptyIsUnset},
-			{Name: "dns-user", Traits: EmptyIsUnset},
+			{Name: "dns-user", Traits: Protects},
 			{Name: "dns-open"},
 		}},
 		{"etcd's clients", []Row{
@@ -118,15 +120,15 @@ func NodeTopics() []Topic {
 			{Name: "drain"},
 		}},
 		{"TLS", []Row{
-			{Name: "tlscert", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
-			{Name: "tlskey", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset},
-			{Name: "tlsca", Scope: PerMachine, Traits: IsPath | FindsNode | EmptyIsUnset | TiesMachine},
-			{Name: "tlscakey", Scope: PerMachine, Traits: IsPath | FindsNode},
+			{Name: "tlscert", Scope: PerMachine, Traits: IsPath | FindsNode | Protects},
+			{Name: "tlskey", Scope: PerMachine, Traits: IsPath | FindsNode | Protects},
+			{Name: "tlsca", Scope: PerMachine, Traits: IsPath | FindsNode | Protects | TiesMachine},
+			{Name: "tlscakey", Scope: PerMachine, Traits: IsPath | FindsNode | Protects},
 			{Name: "tlslifetime"},
-			{Name: "tlsclients", Traits: GuardsAccess},
+			{Name: "tlsclients", Traits: GuardsAccess | Protects},
 		}},
 		{"settings and logging", []Row{
-			{Name: "config", Scope: OneRun, Traits: IsPath | FindsNode},
+			{Name: "config", Scope: OneRun, Traits: IsPath | FindsNode | Protects},
 			{Name: "check", Scope: OneRun},
 			{Name: "check-secrets", Scope: OneRun, Traits: IsPath},
 			{Name: "loglevel", Scope: OftenLocal, Traits: Reloads},

@@ -142,6 +142,20 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 	return append(found, p.dropShadowed(inEnviron)...), err // the variables come last, so they override the file
 }
 
+// CheckEmptyVariables returns an error if the variable of a setting with the trait Protects is empty,
+// and nothing else gives that setting a value. given has the flags that were set.
+func (p Places) CheckEmptyVariables(given map[string]bool) error {
+	for _, pair := range p.Environ {
+		variable, text, _ := strings.Cut(pair, "=")
+		name, ours := strings.CutPrefix(variable, p.Prefix)
+		row := NodeRow(strings.ToLower(strings.ReplaceAll(name, "_", "-")))
+		if ours && row.Has(Protects) && textfile.Value(text) == "" && !given[row.Name] {
+			return fmt.Errorf("%s: -%s: %w", variable, row.Name, ErrEmpty)
+		}
+	}
+	return nil
+}
+
 // variableName returns a flag's environment variable without the prefix: MAX_BYTES for max-bytes.
 func variableName(flag string) string { return strings.ToUpper(strings.ReplaceAll(flag, "-", "_")) }
 

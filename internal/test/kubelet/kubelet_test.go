@@ -285,7 +285,7 @@ func testPodman(b box) {
 	b.run(down)
 
 	b.run(`mkdir -m 755 "$HOME/data"
-		podman run -d --name unwritable -v "$HOME/data:/journal" -e DOOZERD_DATA_DIR=/journal doozer`)
+		podman run -d --name unwritable -v "$HOME/data:/journal" doozer`)
 	b.await("podman logs unwritable 2>&1", "user 65532 may not write the data directory /journal")
 	b.refuses("podman healthcheck run unwritable", "unhealthy")
 	b.run(`chown 65532 "$HOME/data"`)

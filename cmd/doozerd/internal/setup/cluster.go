@@ -248,6 +248,8 @@ func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
 		return fmt.Errorf("%s is for the command line only", name)
 	case name == "etcdca" && f.Value != "" && !filepath.IsAbs(f.Value):
 		return errors.New("etcdca needs the absolute path that the CA's certificate has on each node")
+	case f.Value == "" && row.Has(settings.Protects):
+		return fmt.Errorf("-%s: %w", name, settings.ErrEmpty)
 	case f.Value != "":
 		if err := flags.Parse([]string{"-" + name + "=" + f.Value}); err != nil {
 			return settings.ExplainFlag(err)

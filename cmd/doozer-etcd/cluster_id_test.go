@@ -47,7 +47,7 @@ func TestClusterIDAfterForcedQuorumAndRestore(t *testing.T) {
 
 	assert.Equal(t, nil, c.Wipe(1, 2))
 	force := func() error {
-		return first.Command("doozerd", "-config", first.SettingsFile(), "-force-quorum", "-yes").Run()
+		return first.Command("doozerd", "-config", first.SettingsFile(), "-force-quorum", "-supersede=false", "-yes").Run()
 	}
 	poll.Limit(patience).UntilNil(t, "the quorum is forced", force)
 	assert.Equal(t, nil, c.AwaitReady(ctx, 0))

@@ -32,7 +32,7 @@ func (opt *options) addDecisionFlags(fs *flag.FlagSet) {
 			"reaches, the only members. Shows what may be lost, asks, and exits")
 	fs.BoolVar(&opt.supersede, "supersede", false,
 		"with -force-quorum: make the lost members stop serving when they meet the forced "+
-			"cluster. Also settles a split brain in favour of this node")
+			"cluster. Also settles a split brain in favour of this node. With -yes, give either -supersede or -supersede=false")
 	fs.StringVar(&opt.backup, "backup", "",
 		"with -force-quorum: list the writes that the survivors lack, from the backup or snapshot at this `path`, "+
 			"which can be /dev/stdin (default: "+backupDataDir+", if it exists)")
@@ -68,6 +68,15 @@ func (opt *options) validateDecision() error {
 			"give its -config, or its flags")
 	}
 	return nil
+}
+
+// checkSupersedeChoice returns an error if -yes would leave supersedeQuestion without an answer.
+func (opt *options) checkSupersedeChoice() error {
+	if opt.mode != modeForceQuorum || !opt.yes || opt.given["supersede"] || opt.peer.Drill {
+		return nil
+	}
+	return errors.New("-force-quorum -yes needs a choice: -supersede stops the lost members if they return. " +
+		"With -supersede=false they can serve their old data again")
 }
 
 // refuseStoredDecisions returns an error if a flag that is only for the command line, such as
@@ -113,7 +122,7 @@ func decide(ctx context.Context, opt *options, stdout, stderr io.Writer) (err er
 		defer remove()
 		force := peer.Force{Confirm: confirm, Supersede: opt.supersede, Reverse: opt.reverse,
 			Backup: backup, UsualBackup: backupDataDir}
-		if !opt.yes {
+		if !opt.given["supersede"] {
 			force.Declare = func() (bool, error) { return cli.Confirm(ctx, os.Stdin, stdout, supersedeQuestion) }
 		}
 		if err := force.Run(ctx, cfg); err != nil {

@@ -65,7 +65,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	opt, err := buildOptions(append(settings.Args(beside), args...))
 	if err == nil {
 		opt.empty, opt.peer.Command = empty, commandFor(opt, settings.Given(fs))
-		err = places.CheckEmptyVariables(opt.given)
+		err = cmp.Or(places.CheckEmptyVariables(opt.given), opt.checkSupersedeChoice())
 	} else {
 		err = settings.Blame(beside, err, func(fewer []settings.Setting) error {
 			_, err := buildOptions(append(settings.Args(fewer), args...))

@@ -76,8 +76,8 @@ func TestRestoredDiskWaitsForOperator(t *testing.T) {
 	h.expectRun(t, 1, "will not discard its data", h.doozerdAt(0, "-follow", "ANOTHER", "-yes")...)
 	h.expectRun(t, 1, "no reachable node serves", h.doozerdAt(2, "-follow", "ANOTHER", "-yes")...)
 	h.expectRun(t, 1, "resolve that conflict first", h.doozerdAt(0, "-raise-revisions", "-yes")...)
-	h.expectRun(t, 1, "both would serve", h.doozerdAt(2, "-force-quorum", "-yes")...)
-	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "both would serve", h.doozerdAt(2, "-force-quorum", "-supersede=false", "-yes")...)
+	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-supersede=false", "-yes")...)
 	_, errs, status := runs(t, nil, "", "doozerd", h.doozerdAt(2, "-follow", id, "-yes")[1:]...)
 	assert.T(t, status == 1 && strings.Contains(errs, "the secrets differ"), status, errs)
 
@@ -108,7 +108,7 @@ func TestForceQuorum(t *testing.T) {
 	h.expectRun(t, 0, "", "doozer-backup", "snapshot", "-o", snapshot)
 	h.cutPower(1, 2)
 
-	h.expectRun(t, 1, "the node must be running", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 1, "the node must be running", h.doozerdAt(0, "-force-quorum", "-supersede=false", "-yes")...)
 	h.start(0)
 	h.procs[0].logged(t, "-force-quorum")
 	h.expectRun(t, 1, "Writes after that revision are lost", h.doozerdAt(0, "-force-quorum")...)
@@ -120,13 +120,14 @@ func TestForceQuorum(t *testing.T) {
 	piped, _, _ := runs(t, h.env, "", "doozer-backup", "restore", "-d", h.journal(1), "-o", "-") // as for a pod
 	out, errs, _ := runs(t, h.env, piped, "doozerd", h.doozerdAt(0, "-force-quorum", "-backup", "/dev/stdin")[1:]...)
 	assert.T(t, strings.Contains(out, " set /missed"), out, errs)
-	h.expectRun(t, 1, "cannot read the backup", h.doozerdAt(0, "-force-quorum", "-yes", "-backup", t.TempDir())...)
+	h.expectRun(t, 1, "cannot read the backup", h.doozerdAt(0, "-force-quorum", "-supersede=false", "-yes", "-backup", t.TempDir())...)
 	h.expectRun(t, 1, "no node of a drill answers", h.doozerdAt(0, "-force-quorum", "-yes", "-drill")...)
 	h.expectRun(t, 2, "a drill cannot supersede a cluster", h.doozerdAt(0, "-force-quorum", "-supersede", "-drill")...)
 	h.expectRun(t, 2, "needs -force-quorum", h.doozerdAt(0, "-supersede")...)
 	h.expectRun(t, 1, "will supersede the other members", h.doozerdAt(0, "-force-quorum", "-supersede")...)
-	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-yes")...)
-	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 2, "needs a choice: -supersede", h.doozerdAt(0, "-force-quorum", "-yes")...)
+	h.expectRun(t, 0, "The cluster serves", h.doozerdAt(0, "-force-quorum", "-supersede=false", "-yes")...)
+	h.expectRun(t, 1, "no need to force a quorum", h.doozerdAt(0, "-force-quorum", "-supersede=false", "-yes")...)
 	id = h.continues(t, id)
 
 	h.start(1)
@@ -162,7 +163,7 @@ func TestRaiseProtectsSessions(t *testing.T) {
 	drill := freeAddr(t)
 	h.start(0, "-drill", "-listen", drill, "-advertise", drill) // it cannot reach the others, as in a partition
 	h.procs[0].logged(t, "-drill=true")
-	force := []string{"doozerd", "-l", drill, "-recover", h.journal(0), "-force-quorum", "-yes"}
+	force := []string{"doozerd", "-l", drill, "-recover", h.journal(0), "-force-quorum", "-supersede=false", "-yes"}
 	h.expectRun(t, 1, "runs a drill: add -drill", append(force, "-supersede")...)
 	h.expectRun(t, 0, "The cluster serves", append(force, "-drill")...)
 	h.expectRun(t, 0, "", "doozer", "-a", h.addrs[1], "put", "/real", "")

@@ -114,7 +114,7 @@ next to doozerd or in PATH. Without -data-dir, the data is in memory only.
 To set up a durable cluster with TLS and secrets, describe it once, and join
 each machine. See "doozerd init -h" and "doozerd join -h":
 
-    doozerd init -bootstrap-once prod 10.0.0.1 10.0.0.2 10.0.0.3
+    doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3
     ssh 10.0.0.1 sudo doozerd join - <prod.cluster
 
 doozerd runs in the foreground, and logs to standard error. SIGTERM or SIGINT

@@ -19,19 +19,23 @@ import (
 type initVerb struct {
 	path     string
 	httpPort int
-	once     bool
+	once     bool // false only with -bootstrap-once=false
+	mayEmpty bool // -no-bootstrap-once
 }
 
 func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.StringVar(&v.path, "o", "", "the `file` to write (default: <name>.cluster)")
 	fs.IntVar(&v.httpPort, "http-port", setup.DefaultHTTPPort, "the `port` of the web UI. Further nodes on one host take the next ports")
-	fs.BoolVar(&v.once, "bootstrap-once", false,
-		"for production: nodes whose disks are all missing wait for an operator, and begin no empty cluster")
-	return cli.Topic{Title: "Describe a cluster", Items: cli.FlagItems(fs), Text: `    doozerd init [flags] <name> <address>...
+	fs.BoolVar(&v.mayEmpty, "no-bootstrap-once", false,
+		"let nodes that all start without their disks begin an empty cluster, instead of waiting for an operator")
+	items := cli.FlagItems(fs)
+	fs.BoolVar(&v.once, "bootstrap-once", true, "") // the default, so the help leaves it out
+	return cli.Topic{Title: "Describe a cluster", Items: items, Text: `    doozerd init [flags] <name> <address>...
 
 Writes a private cluster file with the settings, fresh secrets and a new CA. An
 existing file is never overwritten. Give the address of each member: host, or
-host:port. Run init once, and not on each machine.
+host:port. Run init once, and not on each machine. Join the machines within a
+day: later, nodes without data wait for an operator.
 `}
 }
 
@@ -40,7 +44,7 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 		return cli.UsageError("give a name and the addresses, as in: doozerd init prod 10.0.0.1 10.0.0.2 10.0.0.3")
 	}
 	var switches []string
-	if v.once {
+	if v.once && !v.mayEmpty {
 		switches = append(switches, "bootstrap-once")
 	}
 	text, err := setup.NewText(args[0], args[1:], v.httpPort, switches...)
@@ -69,11 +73,6 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 	}
 	if len(c.Peers)%2 == 0 {
 		fmt.Fprintf(stderr, "doozerd: warning: %d members survive no more failures than %d\n", len(c.Peers), len(c.Peers)-1)
-	}
-	if !v.once {
-		fmt.Fprintf(stderr, "doozerd: note: without -bootstrap-once, nodes that all start without their disks begin "+
-			"an empty cluster.\nFor production, add the line \"bootstrap-once = true\" to %s before you join.\n",
-			quoteForShell(path))
 	}
 	return printWritten(stdout, path, c)
 }

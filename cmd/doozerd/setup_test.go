@@ -38,7 +38,14 @@ func TestInit(t *testing.T) {
 
 	expect(0, "init trial 127.0.0.1:8046 127.0.0.1:8047", "    doozerd join -dir <directory> -advertise <address> trial.cluster\n")
 	expect(0, "init apart db1 db2 db3", "    ssh <machine> sudo doozerd join - <apart.cluster\n")
-	expect(0, "init forgetful db1", `without -bootstrap-once, nodes that all start without their disks`)
+	for flag, want := range map[string]bool{"": true, "-no-bootstrap-once": false, "-bootstrap-once=false": false} {
+		expect(0, "init -o file"+flag+" "+flag+" prod db1", "Wrote")
+		text, err := os.ReadFile("file" + flag)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, want, strings.Contains(string(text), "\nbootstrap-once = true\n"), flag)
+		_, err = parseCluster("file", string(text)+"bootstrap-once = true\n")
+		assert.Equal(t, nil, err, flag)
+	}
 	expect(0, "init -bootstrap-once prod db1,10.0.0.2:9000 fd00::3", "db1:8046, 10.0.0.2:9000, [fd00::3]:8046")
 	first, err := os.ReadFile("prod.cluster")
 	assert.Equal(t, nil, err)

@@ -256,7 +256,7 @@ func (c *Cluster) addField(f textfile.Field, flags *flag.FlagSet) error {
 		}
 	}
 
-	if to[name] != "" {
+	if to[name] != "" && (to[name] != "true" || f.Value != "true") { // a script may turn on what init has turned on
 		return fmt.Errorf("%s is set twice", name)
 	}
 	to[name] = f.Value

@@ -169,6 +169,9 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 	_, port, _ := net.SplitHostPort(first.HTTP) // it is valid
 	err = c.run(ctx, first, append([]string{"init", "-o", c.File, "-http-port", port, c.cfg.Name}, c.peers()...)...)
 	if err == nil {
+		err = allowEmptyDisks(c.File)
+	}
+	if err == nil {
 		err = c.appendSettings(c.File)
 	}
 	if err != nil {
@@ -188,6 +191,16 @@ func (c *Cluster) initAndJoin(ctx context.Context) (secret string, err error) {
 		return "", err
 	}
 	return f.Secret, nil
+}
+
+// allowEmptyDisks removes bootstrap-once from a cluster file, because tests replace disks without an
+// operator who confirms that. It edits the file, since init of an earlier release has no flag for this.
+func allowEmptyDisks(path string) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(strings.Replace(string(text), "bootstrap-once = true\n", "", 1)), 0o600)
 }
 
 // Join installs the cluster file on all machines. Call it again after a change of that file.

@@ -33,7 +33,7 @@ func (v *clusterFileVerb) describe(fs *flag.FlagSet) cli.Topic {
 		Text: `    doozerd cluster-file [flags] [file, or - for standard output]
 
 Run this on a node. Writes a cluster file, by default <name>.cluster, from the
-node's settings, secrets and CA, and the present members and spares. In an
+node's settings, secrets and CA, the members, and the spares that answer. In an
 existing file, only the lines "peers" and "members" change. Secrets that the
 node's file lacks come from the environment.
 `}
@@ -160,7 +160,7 @@ func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error)
 		return setup.Members{}, fmt.Errorf("the running cluster is called %.100q, and not %s: put the node's flags into %s",
 			files[ctl.Name], v.machine.Name(), v.machine.Path(setup.SettingsFile))
 	}
-	return files.members()
+	return files.presentMembers(ctx)
 }
 
 // checkSecrets returns client.ErrPermission if the cluster needs secrets that the machine's files lack,

@@ -126,6 +126,21 @@ func (r registered) members() (now setup.Members, err error) {
 	return now, err
 }
 
+// presentMembers is like members, but leaves out the spares that are unreachable. A dead member that was
+// replaced stays registered for a while, and looks like a spare.
+func (r registered) presentMembers(ctx context.Context) (setup.Members, error) {
+	now, err := r.members()
+	spares := slices.Clone(now.Addrs)
+	for path, id := range r {
+		if strings.HasPrefix(path, ctl.Slots+"/") {
+			spares = slices.DeleteFunc(spares, func(addr string) bool { return addr == r.addrOf(id) })
+		}
+	}
+	gone := unreachable(ctx, spares)
+	now.Addrs = slices.DeleteFunc(now.Addrs, func(addr string) bool { return slices.Contains(gone, addr) })
+	return now, errors.Join(err, context.Cause(ctx))
+}
+
 // backups returns the paths at which backups report.
 func (r registered) backups() (paths []string) {
 	for path, value := range r {

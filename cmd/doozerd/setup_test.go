@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
 )
 
@@ -56,6 +58,24 @@ func TestInit(t *testing.T) {
 	assert.Equal(t, first, second)
 	assert.Equal(t, nil, os.Chmod("prod.cluster", 0o644))
 	expect(1, "join -dir n prod.cluster", "chmod o= prod.cluster")
+}
+
+// A member is in the cluster file even while it is down. A replaced one is not.
+func TestClusterFileOmitsDeadSpares(t *testing.T) {
+	dead, err := freeaddr.ReserveRange("127.0.0.1", 2)
+	assert.Equal(t, nil, err)
+	spare, err := net.Listen("tcp", "127.0.0.1:0")
+	assert.Equal(t, nil, err)
+	defer spare.Close()
+	files := registered{ctl.Slots + "/0": "M"}
+	for id, addr := range map[string]string{"M": dead[0], "R": dead[1], "S": spare.Addr().String()} {
+		files[ctl.NodeFile(id, ctl.Addr)], files[ctl.NodeFile(id, ctl.Journal)] = addr, "J"+id
+	}
+
+	now, err := files.presentMembers(t.Context())
+	assert.Equal(t, nil, err)
+	assert.T(t, slices.Contains(now.Addrs, dead[0]) && slices.Contains(now.Addrs, spare.Addr().String()), now)
+	assert.T(t, !slices.Contains(now.Addrs, dead[1]), now)
 }
 
 // The place decides between an old and a new name. In the environment, the new name wins.

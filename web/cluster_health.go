@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -168,12 +169,20 @@ type healthInfo struct {
 	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first finding
 }
 
-func newHealthInfo(v health.Verdict) healthInfo { return healthInfo{v.State(), v, v[0].Steps()} }
+// writeHealth answers with a verdict. The status is 503 while the state is "down", because monitors and
+// load balancers read only the status.
+func writeHealth(w http.ResponseWriter, v health.Verdict) {
+	code := http.StatusOK
+	if v.State() == health.Down {
+		code = http.StatusServiceUnavailable
+	}
+	writeJSON(w, code, healthInfo{v.State(), v, v[0].Steps()})
+}
 
-// serveHealth answers with the verdict. The status is 200 in every state, unlike that of /readyz.
+// serveHealth answers with the node's verdict.
 func (rq *request) serveHealth() error {
-	v := rq.assess(rq.statusInTime())
-	return rq.send(newHealthInfo(v))
+	writeHealth(rq.w, rq.assess(rq.statusInTime()))
+	return nil
 }
 
 // assess returns the verdict for the sender, from the result of a request for the node's status. It

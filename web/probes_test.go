@@ -111,8 +111,8 @@ func TestHealth(t *testing.T) {
 
 			var info healthInfo
 			status, text = ask("/v1/health")
-			assert.Equal(t, http.StatusOK, status)
 			assert.Equal(t, nil, json.Unmarshal([]byte(text), &info))
+			assert.Equal(t, map[health.State]int{health.AtRisk: 200, health.Down: 503}[info.State], status, verdict)
 			assert.Equal(t, verdictText(info.Findings), verdict)
 			assert.T(t, info.State != health.Well, verdict) // each of these nodes misses a member
 		})

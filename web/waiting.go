@@ -54,7 +54,7 @@ func NewWaiting(addr string, cfg Config) *Waiting {
 	return w
 }
 
-// answer answers any request while the node has no tree. Except for the reports on the node's own state,
+// answer answers any request while the node has no tree. Except for /livez and /metrics,
 // the status is 503. That includes an unknown secret: it may belong to a user in the missing tree, whose
 // program has to try again.
 func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
@@ -77,7 +77,7 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case path == "/metrics":
 		w.metrics.ServeHTTP(out, r)
 	case path == "/v1/health":
-		writeJSON(out, http.StatusOK, newHealthInfo(w.assess()))
+		writeHealth(out, w.assess())
 	case path == "/" && health.NeedsOperator(why.Cause):
 		// Reload rarely, since a reload clears the text that the operator selects to copy.
 		out.Header().Set("Refresh", "30")

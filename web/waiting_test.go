@@ -52,7 +52,7 @@ func TestWaitingTellsReaders(t *testing.T) {
 
 		assert.Equal(t, http.StatusOK, ask("/livez").Code, c.name)
 		for path, status := range map[string]int{
-			"/metrics": 200, "/v1/health": 200, "/": 503, "/readyz": 503, "/readyz?verbose": 503, "/v1/files/a": 503,
+			"/metrics": 200, "/v1/health": 503, "/": 503, "/readyz": 503, "/readyz?verbose": 503, "/v1/files/a": 503,
 		} {
 			got := ask(path)
 			assert.Equal(t, c.tells, strings.Contains(got.Body.String(), "waits for b:1"), c.name, path)

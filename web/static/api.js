@@ -48,7 +48,7 @@ export async function request(method, what, { query = {}, headers = {}, body, si
     problem = { error: answer.statusText || String(answer.status), detail: said.trim() };
   }
   const err = new ApiError(answer.status, problem.error, problem.detail, problem.reason, answer.headers);
-  throw Object.assign(err, { move: problem.move });
+  throw Object.assign(err, { move: problem.move, findings: problem.findings, steps: problem.steps });
 }
 
 export async function getJSON(what, query, signal) {

@@ -28,12 +28,9 @@ const NO_ANSWER = {
  * @returns {Promise<Finding[]>}
  */
 async function askNode() {
-  try {
-    const { findings, steps } = await getJSON("health", {}, AbortSignal.timeout(PATIENCE));
-    return [{ ...findings[0], steps }, ...findings.slice(1)];
-  } catch {
-    return [NO_ANSWER];
-  }
+  // While the cluster is down, the status is 503, and the error has the findings.
+  const { findings, steps } = await getJSON("health", {}, AbortSignal.timeout(PATIENCE)).catch((err) => err);
+  return findings ? [{ ...findings[0], steps }, ...findings.slice(1)] : [NO_ANSWER];
 }
 
 /**

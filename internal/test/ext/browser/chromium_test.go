@@ -129,6 +129,9 @@ func (b *tab) note(ev any) {
 	case *runtime.EventConsoleAPICalled:
 		b.problems = append(b.problems, fmt.Sprint(ev.Type, ev.Args))
 	case *log.EventEntryAdded:
+		if strings.HasSuffix(ev.Entry.URL, "/v1/health") && strings.Contains(ev.Entry.Text, "status of 503") {
+			return // the regular answer while the cluster is down
+		}
 		b.problems = append(b.problems, fmt.Sprint(ev.Entry.Source, ": ", ev.Entry.Text, " ", ev.Entry.URL))
 	}
 }

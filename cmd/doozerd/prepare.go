@@ -143,14 +143,11 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if !opt.given["cluster-name"] {
 		p.cfg.Cluster = s.Head.Cluster
 	}
-	if err := p.cfg.Check(); err != nil {
-		return err
+	// Differences of less than a minute between clocks are normal.
+	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute && opt.restoreAbove == 0 {
+		return fmt.Errorf("the snapshot is %v newer than this machine's clock, so revisions and fencing tokens could "+
+			"repeat: set the clock, or add -restore-above (doozer help doc/recover-rare.md#revisions-ahead-of-the-clock)",
+			ahead.Round(time.Second))
 	}
-	// Warn only from one minute on: smaller differences between clocks are normal.
-	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute {
-		p.cfg.Log.Warn("the snapshot is newer than this machine's clock: if the clock is wrong, revisions of the old "+
-			"cluster may be reused",
-			"by", ahead.Round(time.Second).String())
-	}
-	return nil
+	return p.cfg.Check()
 }

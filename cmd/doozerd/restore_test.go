@@ -37,17 +37,16 @@ func saved(t *testing.T, at time.Time) (path string) {
 }
 
 // A node that begins with a snapshot has its files, all at the revision at which a new cluster
-// begins, keeps the cluster's name, and says so if its clock is behind the snapshot's.
+// begins, and keeps the cluster's name.
 func TestRestore(t *testing.T) {
 	for _, c := range []struct {
 		age   time.Duration
 		flags string
 		name  string
-		warns bool
 	}{
-		{0, "", "prod", false},
-		{time.Hour, "-c other", "other", false},
-		{-time.Hour, "", "prod", true},
+		{0, "", "prod"},
+		{time.Hour, "-c other", "other"},
+		{-time.Hour, "-restore-above 1", "prod"},
 	} {
 		begun := store.FirstRev(time.Now())
 		path := saved(t, time.Now().Add(-c.age))
@@ -61,7 +60,6 @@ func TestRestore(t *testing.T) {
 		name, _, err := cl.Get(t.Context(), "/ctl/name")
 		assert.Equal(t, nil, err)
 		assert.Equal(t, c.name, string(name))
-		assert.Equal(t, c.warns, strings.Contains(n.log.String(), "than this machine's clock"), n.log)
 		cl.Close()
 		n.stop()
 	}
@@ -69,8 +67,9 @@ func TestRestore(t *testing.T) {
 
 // A file that is no snapshot is an error before the node begins.
 func TestRestoreBad(t *testing.T) {
-	path := saved(t, time.Now())
+	path, future := saved(t, time.Now()), saved(t, time.Now().Add(time.Hour))
 	for args, says := range map[string]string{
+		"-restore " + future:                   "set the clock, or add -restore-above",
 		"-restore " + t.TempDir():              "is a directory: use -restore-journal, or make a snapshot of it",
 		"-restore " + path + "x":               "no such file",
 		"-restore-above 7":                     "needs -restore or -restore-journal",

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
@@ -75,6 +76,17 @@ func permitBootstrap(dir string) error {
 		return fmt.Errorf("-may-bootstrap: %w", err)
 	}
 	return f.Close()
+}
+
+// permitNewCluster implements -may-bootstrap-until.
+func (opt *options) permitNewCluster() error {
+	if !opt.peer.BootstrapOnce || time.Now().Unix() >= opt.newUntil {
+		return nil
+	}
+	if err := os.MkdirAll(opt.peer.Recover, 0o700); err != nil {
+		return err
+	}
+	return permitBootstrap(opt.peer.Recover)
 }
 
 // checkNewVolume returns an error if the data directory has no journal, and the node's user lacks

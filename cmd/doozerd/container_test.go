@@ -78,6 +78,16 @@ func TestMayBootstrapWritesAndRenewsPermit(t *testing.T) {
 	require.Contains(t, out, "-data-dir")
 }
 
+func TestPermitOfNewReleaseExpires(t *testing.T) {
+	for left, want := range map[time.Duration]bool{time.Hour: true, -time.Second: false} {
+		dir := filepath.Join(t.TempDir(), "data")
+		opt := &options{peer: peer.Config{Recover: dir, BootstrapOnce: true}, newUntil: time.Now().Add(left).Unix()}
+		assert.Equal(t, nil, opt.permitNewCluster())
+		_, err := os.Stat(filepath.Join(dir, peer.BootstrapPermit))
+		assert.Equal(t, want, err == nil, left)
+	}
+}
+
 func TestUnwritableVolumeIsNotHealthy(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Skip("root ignores permissions")

@@ -55,6 +55,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 		return err
 	}
 	defer begun.close()
+	if err := opt.permitNewCluster(); err != nil {
+		return err
+	}
 	if err := opt.checkNewVolume(); err != nil {
 		log.Error("cannot begin the journal", "err", err)
 		liveness.checkUntilStart(opt.checkNewVolume)

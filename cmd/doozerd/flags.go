@@ -76,6 +76,8 @@ type options struct {
 	certLifetime time.Duration // the validity period of a certificate issued with caKey
 	secretsFile  string        // the file of -secrets; "": the secrets are only in the environment
 
+	newUntil int64 // -may-bootstrap-until, in seconds since 1970
+
 	restoreJournal string // the snapshot or backup that -restore-journal restores
 	restoreAbove   int64  // a restored cluster begins above this revision
 	salvage        bool   // restore what is readable of a damaged source
@@ -160,6 +162,8 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 	fs.Bool("may-bootstrap", false,
 		"allow an empty cluster despite -bootstrap-once: create the file "+peer.BootstrapPermit+
 			" in the data directory, and exit. The file is valid for a day, and is deleted once the cluster runs")
+	fs.Int64Var(&opt.newUntil, "may-bootstrap-until", 0,
+		"a node that starts before this Unix `time` creates that file itself. The Helm chart sets this for a new release")
 	fs.Bool("idle", false, "run no node, and wait for a signal. This keeps a pod open for -restore-journal")
 	fs.Bool("set-aside", false,
 		"before -restore-journal: move the journal of a stopped node to a new subdirectory discarded-* of the data "+

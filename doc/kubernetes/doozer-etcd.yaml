@@ -62,7 +62,7 @@ spec:
           imagePullPolicy: IfNotPresent
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           envFrom:  # DOOZER_RWSECRET and DOOZER_ROSECRET, and the old ones during a change
-            - secretRef: {name: "doozer", optional: true}
+            - secretRef: {name: "doozer"}
           args:
             - -l=:2379
             - -advertise=http://doozer-etcd:2379
@@ -70,6 +70,10 @@ spec:
             - -durable
           env:
             - {name: DOOZER_URI, value: "doozer-0.doozer:8046,doozer-1.doozer:8046,doozer-2.doozer:8046"}
+            - name: DOOZER_RWSECRET
+              valueFrom: {secretKeyRef: {name: "doozer", key: DOOZER_RWSECRET}}
+            - name: DOOZER_ROSECRET
+              valueFrom: {secretKeyRef: {name: "doozer", key: DOOZER_ROSECRET}}
           ports:
             - {name: etcd, containerPort: 2379}
             - {name: metrics, containerPort: 2381}

@@ -89,7 +89,7 @@ spec:
           imagePullPolicy: IfNotPresent
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           envFrom:  # DOOZER_RWSECRET and DOOZER_ROSECRET, and the old ones during a change
-            - secretRef: {name: "doozer", optional: true}
+            - secretRef: {name: "doozer"}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -101,6 +101,10 @@ spec:
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
             - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE),doozer-ready,doozer-ready.$(NAMESPACE)"}
+            - name: DOOZER_RWSECRET
+              valueFrom: {secretKeyRef: {name: "doozer", key: DOOZER_RWSECRET}}
+            - name: DOOZER_ROSECRET
+              valueFrom: {secretKeyRef: {name: "doozer", key: DOOZER_ROSECRET}}
           ports:
             - {name: doozer, containerPort: 8046}
             - {name: http, containerPort: 8080}

@@ -1,6 +1,8 @@
 # The values from which "make manifests" generates doozer.yaml and doozer-etcd.yaml. These files are also applied to
 # clusters that run, so they take nothing away that such a cluster may depend on.
-secrets: {existingSecret: doozer, optional: true}  # a file for everyone cannot contain secrets
+secrets: {existingSecret: doozer}  # a file for everyone cannot contain secrets
+tls: {enabled: false}
+bootstrapOnce: false
 resources: {limits: null}  # the tree may need more memory than the chart's limit
 stopDelaySeconds: 0  # Kubernetes before 1.30 refuses it
 etcd:

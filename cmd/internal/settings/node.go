@@ -84,6 +84,7 @@ func NodeTopics() []Topic {
 			{Name: "raise-revisions", Scope: CommandLine},
 			{Name: "yes", Scope: CommandLine},
 			{Name: "may-bootstrap", Scope: CommandLine},
+			{Name: "may-bootstrap-until", Scope: PerMachine, Traits: OnlyAtStart},
 			{Name: "idle", Scope: CommandLine},
 			{Name: "set-aside", Scope: CommandLine},
 			{Name: "restore-journal", Scope: OneRun, Traits: IsPath},

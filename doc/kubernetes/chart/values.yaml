@@ -47,7 +47,9 @@ secrets:
   optional: false
 
 tls:
-  enabled: false
+  # Without this value, a new cluster has TLS, and an existing one keeps what it has. A change needs downtime.
+  # Argo CD and "helm template" need the value if secrets.existingSecret is set.
+  # enabled: true
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Without it, the chart creates one that is valid for 10 years.
   existingSecret: ""
   # Require client certificates from the same CA (mTLS). This needs existingSecret.
@@ -86,9 +88,10 @@ persistence:
   size: 10Gi
   storageClass: ""  # the default class
 
-# If all volumes are empty, wait for a restore, and begin no empty cluster. A new cluster then needs
-# "doozerd -may-bootstrap" in each pod.
-bootstrapOnce: false
+# If all volumes are empty, wait for a restore, and begin no empty cluster. Without this value, a new cluster has
+# the guard, and an existing one keeps what it has. Under Argo CD and "helm template", it is on unless set to false.
+# There, and with an explicit true, a new cluster needs "doozerd -may-bootstrap" in each pod.
+# bootstrapOnce: true
 
 # A continuous backup in the pod NAME-backup-0, on a volume of its own.
 backup:

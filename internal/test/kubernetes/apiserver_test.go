@@ -44,6 +44,7 @@ func TestWithAPIServer(t *testing.T) {
 	for name, test := range map[string]func(*tools){
 		"manifests":      testReleasedManifests,
 		"released-chart": testReleasedChart,
+		"protections":    testProtections,
 		"secrets":        testSecretsAreKept,
 		"second-apply":   testSecondApply,
 		"idle":           testRollbackToIdle,
@@ -186,6 +187,12 @@ func (k *tools) helmRefuses(line, cause string) {
 	if _, errs, err := k.try("helm", strings.Fields(line)...); err == nil || !strings.Contains(errs, cause) {
 		k.t.Errorf("helm %s: %v: %s\nwant an error with %q", line, err, errs, cause)
 	}
+}
+
+// configValue returns a value of a ConfigMap, or "" if there is none.
+func (k *tools) configValue(key secretKey) string {
+	k.t.Helper()
+	return k.kubectl("get", "configmap", key.Name, "--ignore-not-found", "-o", "jsonpath={.data."+key.Key+"}")
 }
 
 // objects returns what the server has in the namespace, by names such as Service/doozer.

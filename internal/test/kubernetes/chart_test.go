@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,48 +27,49 @@ func TestBadValues(t *testing.T) {
 	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes.md#change-the-number-of-nodes"), policy)
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
 	for values, cause := range map[string]string{
-		"replicaCount=4":                                    "replicaCount",
-		"replicas=3":                                        "replicas",
-		"auth.rbac.create=false":                            "auth",
-		"persistence.enabled=false":                         "enabled",
-		"persistence.size=10GB":                             "size",
-		"resources.limits.memory=512m":                      "memory",
-		"image.repository=doozer:v1":                        "repository",
-		"tls.enabled=yes":                                   "enabled",
-		"spread.machines=hard":                              "machines",
-		"drainSeconds=0":                                    "drainSeconds",
-		"settings.MAX_BYTES=1MB":                            "MAX_BYTES",
-		"settings.drain=900":                                "Use drainSeconds",
-		"settings.data-dir=/tmp":                            "Use persistence",
-		"settings.peers=a":                                  "Use replicaCount",
-		"settings.listen=:1":                                "the chart sets this flag",
-		"settings.http=:1":                                  "the chart sets this flag",
-		"podLabels.app=store":                               "podLabels.app",
-		"fullnameOverride=no":                               "choose another fullnameOverride",
-		"fullnameOverride=my.doozer":                        "set fullnameOverride",
-		"fullnameOverride=" + strings.Repeat("d", 53):       "set fullnameOverride",
-		"secrets.enabled=false,secrets.existingSecret=own":  "secrets.existingSecret needs secrets.enabled",
-		"secrets.optional=true":                             "secrets.optional needs secrets.existingSecret",
-		"tls.existingSecret=own":                            "tls.existingSecret needs tls.enabled",
-		"tls.enabled=true,tls.clients=true":                 "tls.clients needs tls.existingSecret",
-		"etcd.enabled=true,etcd.certificates=true":          "etcd.certificates needs tls.clients",
-		ownTLS + "tls.clients=true,etcd.certificates=true":  "etcd.certificates needs etcd.enabled",
-		"etcd.enabled=true,etcd.caSecret=ca":                "etcd.caSecret needs tls.enabled",
-		"tls.enabled=true,etcd.caSecret=ca":                 "etcd.caSecret needs etcd.enabled",
-		"backup.enabled=true,backup.size=null":              "backup.size is missing",
-		"bootstrapOnce=true,settings.bootstrap-once=false":  "bootstrapOnce replaces",
-		"image.digest=v1":                                   "digest",
-		"service.type=Headless":                             "type",
-		"affinity.nodeSelector.a=b":                         "nodeSelector",
-		"service.loadBalancerSourceRanges={10.0.0.0/8}":     "needs service.type=LoadBalancer",
-		"networkPolicy.allowExternal=false":                 "allowExternal=false needs networkPolicy.enabled=true",
-		"networkPolicy.extraIngress[0].ports[0].port=53":    "extraIngress needs networkPolicy.enabled=true",
-		"serviceAccount.annotations.a=b":                    "needs serviceAccount.create",
-		"extraEnvVars[0].name=DOOZERD_MEMBERS":              "Use settings",
-		"backup.extraEnvVars[0].name=DOOZER_URI":            "the chart sets DOOZER_URI",
-		"etcd.separate.enabled=true":                        "etcd.separate.enabled needs etcd.enabled",
-		"etcd.enabled=true,etcd.separate.login=false":       "needs etcd.separate.enabled",
-		ownTLS + "tls.clients=true,prometheus.enabled=true": "needs prometheus.clientSecret",
+		"replicaCount=4":                              "replicaCount",
+		"replicas=3":                                  "replicas",
+		"auth.rbac.create=false":                      "auth",
+		"persistence.enabled=false":                   "enabled",
+		"persistence.size=10GB":                       "size",
+		"resources.limits.memory=512m":                "memory",
+		"image.repository=doozer:v1":                  "repository",
+		"tls.enabled=yes":                             "enabled",
+		"spread.machines=hard":                        "machines",
+		"drainSeconds=0":                              "drainSeconds",
+		"settings.MAX_BYTES=1MB":                      "MAX_BYTES",
+		"settings.drain=900":                          "Use drainSeconds",
+		"settings.data-dir=/tmp":                      "Use persistence",
+		"settings.peers=a":                            "Use replicaCount",
+		"settings.listen=:1":                          "the chart sets this flag",
+		"settings.http=:1":                            "the chart sets this flag",
+		"podLabels.app=store":                         "podLabels.app",
+		"fullnameOverride=no":                         "choose another fullnameOverride",
+		"fullnameOverride=my.doozer":                  "set fullnameOverride",
+		"fullnameOverride=" + strings.Repeat("d", 53): "set fullnameOverride",
+		ownTLS + "secrets.enabled=false,secrets.existingSecret=own": "secrets.existingSecret needs secrets.enabled",
+		"secrets.optional=true":                                "secrets.optional needs secrets.existingSecret",
+		"secrets.existingSecret=own":                           "tls.enabled is not set",
+		"tls.enabled=false,tls.existingSecret=own":             "tls.existingSecret needs tls.enabled",
+		"tls.enabled=true,tls.clients=true":                    "tls.clients needs tls.existingSecret",
+		"etcd.enabled=true,etcd.certificates=true":             "etcd.certificates needs tls.clients",
+		ownTLS + "tls.clients=true,etcd.certificates=true":     "etcd.certificates needs etcd.enabled",
+		"tls.enabled=false,etcd.enabled=true,etcd.caSecret=ca": "etcd.caSecret needs tls.enabled",
+		"tls.enabled=true,etcd.caSecret=ca":                    "etcd.caSecret needs etcd.enabled",
+		"backup.enabled=true,backup.size=null":                 "backup.size is missing",
+		"bootstrapOnce=true,settings.bootstrap-once=false":     "bootstrapOnce replaces",
+		"image.digest=v1":                                      "digest",
+		"service.type=Headless":                                "type",
+		"affinity.nodeSelector.a=b":                            "nodeSelector",
+		"service.loadBalancerSourceRanges={10.0.0.0/8}":        "needs service.type=LoadBalancer",
+		"networkPolicy.allowExternal=false":                    "allowExternal=false needs networkPolicy.enabled=true",
+		"networkPolicy.extraIngress[0].ports[0].port=53":       "extraIngress needs networkPolicy.enabled=true",
+		"serviceAccount.annotations.a=b":                       "needs serviceAccount.create",
+		"extraEnvVars[0].name=DOOZERD_MEMBERS":                 "Use settings",
+		"backup.extraEnvVars[0].name=DOOZER_URI":               "the chart sets DOOZER_URI",
+		"etcd.separate.enabled=true":                           "etcd.separate.enabled needs etcd.enabled",
+		"etcd.enabled=true,etcd.separate.login=false":          "needs etcd.separate.enabled",
+		ownTLS + "tls.clients=true,prometheus.enabled=true":    "needs prometheus.clientSecret",
 	} {
 		k.helmRefuses("template doozer chart --set "+values, cause)
 	}
@@ -100,7 +102,7 @@ func testSecretsAreKept(k *tools) {
 		return all["Secret/doozer"].Data, all["Secret/doozer-tls"].Data
 	}
 
-	k.helm("install doozer chart")
+	k.helm("install doozer chart --set tls.enabled=false")
 	access, _ := secrets()
 	assert.Equal(t, []int{40, 40}, []int{len(access["DOOZER_RWSECRET"]), len(access["DOOZER_ROSECRET"])})
 	assert.NotEqual(t, access["DOOZER_RWSECRET"], access["DOOZER_ROSECRET"])
@@ -186,6 +188,51 @@ func testReleasedChart(k *tools) {
 	assert.Equal(k.t, want, k.objects())
 }
 
+// testProtections checks that a new cluster has TLS and the guard, and that an upgrade keeps what a
+// cluster has.
+func testProtections(k *tools) {
+	t := k.t
+	has := func(release string) []bool {
+		env := k.kubectl("get", "statefulset", release+"-doozer", "-o", "jsonpath={..env[*].name}")
+		return []bool{strings.Contains(env, "DOOZERD_TLSCERT"), strings.Contains(env, "DOOZERD_BOOTSTRAP_ONCE")}
+	}
+	until := func(release string) string { return k.configValue(secretKey{release + "-doozer-new", "until"}) }
+
+	k.helm("install old " + releasedFile(t, "chart"))
+	k.helm("install new chart")
+	granted := until("new")
+	seconds, err := strconv.ParseInt(granted, 10, 64)
+	assert.T(t, err == nil && time.Until(time.Unix(seconds, 0)).Round(time.Hour) == time.Hour, granted)
+	for _, flag := range []string{"--reuse-values", "--reset-then-reuse-values", "--reset-values"} {
+		for release, want := range map[string]bool{"old": false, "new": true} {
+			k.helm("upgrade " + release + " chart " + flag)
+			assert.Equal(t, []bool{want, want}, has(release), release, flag)
+		}
+	}
+	assert.Equal(t, []string{"", granted}, []string{until("old"), until("new")})
+
+	k.kubectl("patch", "statefulset", "new-doozer", "--subresource=status", "-p",
+		`{"status": {"replicas": 3, "readyReplicas": 3}}`)
+	k.helm("upgrade new chart")
+	assert.Equal(t, "", until("new"))
+
+	// The claims of a removed release have a cluster, here one without TLS.
+	k.createClaim("journal-kept-doozer-1")
+	k.helm("install kept chart")
+	assert.Equal(t, []bool{false, true}, has("kept"))
+	k.helm("install restored chart --set idle=true")
+	k.helm("install strict chart --set bootstrapOnce=true")
+	assert.Equal(t, "", until("kept")+until("restored")+until("strict"))
+}
+
+// createClaim creates a PersistentVolumeClaim, as the controller of a StatefulSet would.
+func (k *tools) createClaim(name string) {
+	path := k.t.TempDir() + "/claim.json"
+	writeFile(k.t, path, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "`+name+`"},
+		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`, 0o600)
+	k.kubectl("create", "-f", path)
+}
+
 // testRollbackToIdle checks that a rollback after a restore stops no node, and that its advice works.
 func testRollbackToIdle(k *tools) {
 	k.helm("install doozer chart")
@@ -211,11 +258,7 @@ func testRefusedReleases(k *tools) {
 	k.helm("install doozer chart --set replicaCount=5")
 	k.helmRefuses("upgrade doozer chart --set image.tag=v2", "replicaCount is 3, but the StatefulSet doozer has 5")
 
-	claim := k.t.TempDir() + "/claim.json"
-	writeFile(k.t, claim, `{"apiVersion": "v1", "kind": "PersistentVolumeClaim",
-		"metadata": {"name": "journal-old-doozer-4"},
-		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`, 0o600)
-	k.kubectl("create", "-f", claim)
+	k.createClaim("journal-old-doozer-4")
 	k.helmRefuses("install old chart", "journal-old-doozer-4 is from a cluster of five")
 }
 
@@ -264,7 +307,8 @@ func testValuesArrive(k *tools) {
 	assert.Equal(t, []string{
 		"PodDisruptionBudget/doozer", "PodDisruptionBudget/store-doozer", "PodMonitor/store-doozer",
 		"PodMonitor/store-doozer-backup",
-		"PrometheusRule/store-doozer", "Secret/doozer", "Secret/store-doozer", "Secret/store-doozer-prometheus",
+		"PrometheusRule/store-doozer", "Secret/doozer", "Secret/doozer-tls", "Secret/store-doozer",
+		"Secret/store-doozer-prometheus", "Secret/store-doozer-tls",
 		"Service/doozer", "Service/doozer-ready",
 		"Service/store-doozer", "Service/store-doozer-etcd", "Service/store-doozer-ready",
 		"StatefulSet/doozer", "StatefulSet/store-doozer", "StatefulSet/store-doozer-backup",
@@ -330,7 +374,7 @@ func checkOtherValues(t *testing.T, set object) {
 		"DOOZERD_HOSTS": "store-doozer,$(POD).store-doozer,store-doozer.values,$(POD).store-doozer.values," +
 			"store-doozer-ready,store-doozer-ready.values",
 		"DOOZERD_BOOTSTRAP_ONCE": "true",
-		"DOOZERD_ETCDFLAGS":      "-advertise=http://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
+		"DOOZERD_ETCDFLAGS":      "-advertise=https://store-doozer-etcd.values.svc.cluster.local:2379 -max-txn-ops=256",
 	} {
 		assert.Equal(t, want, env[name], name)
 	}

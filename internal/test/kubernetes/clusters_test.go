@@ -95,7 +95,7 @@ func testPodsOfManifests(k *tools) {
 // the chart generates.
 func testPodsWithEtcd(k *tools) {
 	t, c := k.t, startNetwork(k)
-	k.helm("install doozer chart --set etcd.enabled=true,tls.enabled=true,prometheus.enabled=true")
+	k.helm("install doozer chart --set etcd.enabled=true,prometheus.enabled=true")
 	c.load()
 	all := c.beginAll(nodes)
 	c.awaitWell(all[0])

@@ -28,11 +28,14 @@ func TestGeneratedManifests(t *testing.T) {
 		"doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
 }
 
-// A pod that has lost its volume returns without an operator. With this setting, status would report
-// its new journal until one confirms it, and a new cluster would wait for its permits.
-func TestChartExpectsNoDisk(t *testing.T) {
-	if strings.Contains(newOfflineTools(t).helm("template doozer chart"), "BOOTSTRAP_ONCE") {
-		t.Error("the chart sets -bootstrap-once")
+// Without a cluster to look at, a new release is protected. It gets no time for its bootstrap, because
+// each rendering would renew that.
+func TestRenderedChartIsProtected(t *testing.T) {
+	k := newOfflineTools(t)
+	for _, flags := range []string{"", " --set secrets.existingSecret=own,tls.existingSecret=own"} {
+		text := k.helm("template doozer chart" + flags)
+		assert.T(t, strings.Contains(text, "DOOZERD_BOOTSTRAP_ONCE") && strings.Contains(text, "DOOZERD_TLSCERT"), text)
+		assert.T(t, !strings.Contains(text, "kind: ConfigMap"), text)
 	}
 }
 

@@ -85,8 +85,9 @@ type container struct {
 	Env         []struct {
 		Name, Value string
 		ValueFrom   struct {
-			FieldRef     struct{ FieldPath string }
-			SecretKeyRef secretKey
+			FieldRef        struct{ FieldPath string }
+			SecretKeyRef    secretKey
+			ConfigMapKeyRef secretKey
 		}
 	}
 	Ports []struct {

@@ -260,6 +260,8 @@ func (c *pods) environment(p *pod) (env []string) {
 			value = c.namespace
 		} else if v.ValueFrom.SecretKeyRef != (secretKey{}) {
 			value = c.secret(v.ValueFrom.SecretKeyRef)
+		} else if ref := v.ValueFrom.ConfigMapKeyRef; ref.Name != "" {
+			value = c.configValue(ref)
 		}
 		env = append(env, v.Name+"="+value)
 	}

@@ -123,7 +123,7 @@ spec:
 {{- end }}
 
 {{- define "doozer.scheme" -}}
-{{- if .Values.tls.enabled }}https{{ else }}http{{ end -}}
+{{- if include "doozer.hasTLS" $ }}https{{ else }}http{{ end -}}
 {{- end }}
 
 {{/* The URL of etcd's API, for all namespaces. */}}

@@ -46,7 +46,7 @@ imagePullSecrets:
 {{- end }}
 volumes:
   - {name: tmp, emptyDir: {}}
-  {{- if .Values.tls.enabled }}
+  {{- if include "doozer.hasTLS" $ }}
   - name: tls
     secret:
       secretName: {{ include "doozer.tlsSecret" . | quote }}
@@ -101,7 +101,7 @@ lifecycle: {preStop: {sleep: {seconds: {{ $seconds }}}}}
 
 {{- define "doozer.volumeMounts" -}}
 - {name: tmp, mountPath: /tmp}
-{{- if .Values.tls.enabled }}
+{{- if include "doozer.hasTLS" $ }}
 - {name: tls, mountPath: /tls, readOnly: true}
 {{- end }}
 {{- end }}
@@ -117,7 +117,7 @@ with other keys, and the cluster would be open then.
   valueFrom: {secretKeyRef: {name: {{ include "doozer.secret" $ | quote }}, key: {{ . }}}}
 {{- end }}
 {{- end }}
-{{- if .Values.tls.enabled }}
+{{- if include "doozer.hasTLS" $ }}
 - {name: DOOZER_TLSCA, value: /tls/ca.crt}
 {{- end }}
 {{- if .Values.tls.clients }}

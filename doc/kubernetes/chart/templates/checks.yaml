@@ -1,6 +1,16 @@
 {{- /* The rules for values that values.schema.json cannot state, or only with an unclear error. This makes no object. */ -}}
 {{- $name := include "doozer.name" . }}
 {{- $v := .Values }}
+{{- $hasTLS := include "doozer.hasTLS" . }}
+
+{{- /*
+Without a cluster to look at, as under Argo CD, only generated secrets show that a release is new. TLS would stop the
+rollout of a cluster that has none.
+*/}}
+{{- $mayExist := or $v.secrets.existingSecret (not $v.secrets.enabled) }}
+{{- if and $mayExist (not (kindIs "bool" $v.tls.enabled)) (not $v.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
+  {{- fail "tls.enabled is not set, and this rendering cannot see whether the cluster exists: set it to true for a new cluster or one with TLS, and to false for one that runs without TLS" }}
+{{- end }}
 
 {{- /* Other charts have a policy by default, so their values omit the switch. A switch that is set to false is deliberate. */}}
 {{- $network := $v.networkPolicy | default dict }}
@@ -17,11 +27,11 @@
 {{- range list
   (list $v.secrets.existingSecret $v.secrets.enabled "secrets.existingSecret needs secrets.enabled")
   (list $v.secrets.optional $v.secrets.existingSecret "secrets.optional needs secrets.existingSecret")
-  (list $v.tls.existingSecret $v.tls.enabled "tls.existingSecret needs tls.enabled")
+  (list $v.tls.existingSecret $hasTLS "tls.existingSecret needs tls.enabled")
   (list $v.tls.clients $v.tls.existingSecret "tls.clients needs tls.existingSecret: the chart's own CA cannot sign for clients, because its key is not kept")
   (list $v.etcd.certificates $v.tls.clients "etcd.certificates needs tls.clients")
   (list $v.etcd.certificates (include "doozer.nodesServeEtcd" .) "etcd.certificates needs etcd.enabled, without etcd.separate.enabled")
-  (list $v.etcd.caSecret (and $v.tls.enabled $v.secrets.enabled) "etcd.caSecret needs tls.enabled and secrets.enabled")
+  (list $v.etcd.caSecret (and $hasTLS $v.secrets.enabled) "etcd.caSecret needs tls.enabled and secrets.enabled")
   (list $v.etcd.caSecret (include "doozer.nodesServeEtcd" .) "etcd.caSecret needs etcd.enabled, without etcd.separate.enabled")
   (list $v.etcd.caSecret (not (hasKey ($v.settings | default dict) "etcdca")) "etcd.caSecret replaces settings.etcdca: remove that")
   (list $v.bootstrapOnce (not (hasKey ($v.settings | default dict) "bootstrap-once")) "bootstrapOnce replaces settings.bootstrap-once: remove that")

@@ -56,7 +56,7 @@ spec:
             {{- if and .Values.secrets.enabled $separate.login }}
             - -users-only
             {{- end }}
-            {{- if .Values.tls.enabled }}
+            {{- if include "doozer.hasTLS" $ }}
             - -cert-file=/tls/tls.crt
             - -key-file=/tls/tls.key
             {{- end }}

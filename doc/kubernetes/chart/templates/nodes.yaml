@@ -92,10 +92,12 @@ spec:
             {{- with .Values.drainSeconds }}
             - {name: DOOZERD_DRAIN, value: {{ quote . }}}
             {{- end }}
-            {{- if .Values.bootstrapOnce }}
+            {{- if include "doozer.bootstrapsOnce" . }}
             - {name: DOOZERD_BOOTSTRAP_ONCE, value: "true"}
+            - name: DOOZERD_MAY_BOOTSTRAP_UNTIL
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-new, key: until, optional: true}}
             {{- end }}
-            {{- if .Values.tls.enabled }}
+            {{- if include "doozer.hasTLS" $ }}
             - {name: DOOZERD_TLSCERT, value: /tls/tls.crt}
             - {name: DOOZERD_TLSKEY, value: /tls/tls.key}
             - {name: DOOZERD_TLSCA, value: /tls/ca.crt}

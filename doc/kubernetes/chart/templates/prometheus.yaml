@@ -21,7 +21,7 @@ spec:
         username: {name: {{ $name }}-prometheus, key: username}
         password: {name: {{ include "doozer.secret" . | quote }}, key: {{ include "doozer.prometheusKey" . }}}
       {{- end }}
-      {{- if .Values.tls.enabled }}
+      {{- if include "doozer.hasTLS" $ }}
       tlsConfig:
         serverName: {{ $name }}-0.{{ $name }}  # all nodes have the same certificate
         ca: {secret: {name: {{ include "doozer.tlsSecret" . | quote }}, key: ca.crt}}

@@ -34,7 +34,7 @@ The argument is a list of the chart's context, the Secret's name, its type and i
 {{- end }}
 
 {{- $tls := include "doozer.tlsSecret" . }}
-{{- if and .Values.tls.enabled (not .Values.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace $tls)) }}
+{{- if and (include "doozer.hasTLS" $) (not .Values.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace $tls)) }}
 {{- /* The certificate is never made again, so it names five nodes and etcd's Service in any case. */}}
 {{- $hosts := list $name (print $name "-ready") (print $name "-etcd") }}
 {{- range until 5 }}{{ $hosts = append $hosts (printf "%s-%d.%s" $name . $name) }}{{ end }}

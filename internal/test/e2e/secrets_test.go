@@ -220,7 +220,7 @@ func TestRemoveLastSecret(t *testing.T) {
 	extendLeases(t, h.c)
 	session, err := open.NewSession(timed(t))
 	assert.Equal(t, nil, err)
-	h.restartAll([]string{"DOOZER_RWSECRET="}, "-open-writes")
+	h.restartAll(nil)
 	assert.Equal(t, nil, session.Err())
 	set(t, open, "/open", client.Missing, "")
 	_, rev := get(t, open, "/ctl/sess/"+session.Name())

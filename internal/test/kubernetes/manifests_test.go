@@ -59,7 +59,7 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 // An idle pod has no port, so a liveness probe would end it during a restore.
 func TestIdlePodsAreNotRestarted(t *testing.T) {
 	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as with --reuse-values
-	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "failureThreshold: 100000"), text)
+	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "initialDelaySeconds: 1000000"), text)
 }
 
 // A frozen pod does not get the minutes of a graceful shutdown.
@@ -127,6 +127,13 @@ func testReleasedManifests(k *tools) {
 		assert.T(t, slices.Contains(node.Env, v), v)
 	}
 	k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+
+	// A restore works after an adoption, although kubectl still owns the fields that Helm left unchanged.
+	k.kubectl("apply", "-f", released)
+	k.helm("install doozer chart --take-ownership --force-conflicts")
+	k.helm("upgrade doozer chart --reuse-values --set idle=true")
+	k.helm("upgrade doozer chart --reuse-values --set idle=false")
+	k.helm("uninstall doozer")
 
 	// The chart also adopts a StatefulSet whose liveness probe is still a command.
 	probe := regexp.MustCompile(`livenessProbe:.*\n( {12}.*\n)+`)

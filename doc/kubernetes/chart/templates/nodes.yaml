@@ -146,8 +146,14 @@ spec:
             {{- end }}
             periodSeconds: 10
             timeoutSeconds: 10
-            {{- /* An idle pod fails the probe, and a restart would end a restore. */}}
-            failureThreshold: {{ if .Values.idle }}100000{{ else }}12{{ end }}
+            failureThreshold: 12
+            {{- /*
+            An idle pod fails the probe, and a restart would end a restore. The plain manifests lack this field, so kubectl
+            does not own it after an adoption.
+            */}}
+            {{- if .Values.idle }}
+            initialDelaySeconds: 1000000
+            {{- end }}
             terminationGracePeriodSeconds: 10  # a frozen node cannot hand over its work
           volumeMounts:
             - {name: journal, mountPath: /journal}

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/health"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
 )
 
@@ -287,6 +288,10 @@ func (cl *cluster) isHeard(n *node) bool {
 // tolerates one failure fewer.
 func (cl *cluster) describeForgottenSlots(recovery *proto.RecoveryStatus, addrFirst bool) (lines string) {
 	if recovery == nil || !recovery.On || cl.quorum != nil { // without a majority no slot can change
+		return ""
+	}
+	// Next to a release that is too old, a silent member may run, and only wait for the upgrade.
+	if slices.ContainsFunc(cl.nodes, func(n *node) bool { return supported.Check(n.Addr, n.Version) != nil }) {
 		return ""
 	}
 	// vacant lists the journals that count toward the quorum but belong to no member. A cluster's stored slots

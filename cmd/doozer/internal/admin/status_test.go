@@ -101,7 +101,9 @@ func TestDescribeForgottenSlots(t *testing.T) {
 		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, false))
 	assert.Equal(t, "slot 1 has no node that answers, and the journal of b:1 (JB)"+advice+"1\n"+
 		"slot 2 has no node that answers, and its journal JC"+advice+"2\n", cl.describeForgottenSlots(recovery, true))
-	cl.quorum = client.ErrNoQuorum
+	cl.nodes[0].Version = "v1.9.0"
+	assert.Equal(t, "", cl.describeForgottenSlots(recovery, false))
+	cl.nodes[0].Version, cl.quorum = "", client.ErrNoQuorum
 	assert.Equal(t, "", cl.describeForgottenSlots(recovery, true))
 }
 

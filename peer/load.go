@@ -48,6 +48,9 @@ func (n *node) Clients(request context.Context) *proto.Load {
 
 	slices.SortFunc(list.Missing, func(a, b proto.MissingNode) int { return strings.Compare(a.Addr, b.Addr) })
 	list.Clients = load.Merge(n.st.View(), reports)
+	if list.Missing == nil {
+		list.Secrets = load.MergeSecrets(reports)
+	}
 	return list
 }
 
@@ -71,6 +74,7 @@ func (n *node) ownLoad() (r load.Report) {
 	}
 	r.Rows = load.Trim(slices.Concat(r.Rows, n.counts.TCP.Rows(load.TCP, r.Relays...), n.counts.HTTP.Rows(load.HTTP),
 		n.counts.Waiting.Rows()))
+	r.Secrets = n.users.SecretUses()
 	return r
 }
 

@@ -5,6 +5,18 @@ package proto
 type Load struct {
 	Clients []ClientLoad  `json:"clients"`           // sorted by load, the busiest first
 	Missing []MissingNode `json:"missing,omitempty"` // the nodes whose clients are not in the list
+
+	// Secrets has an entry for each node at which clients have used a secret, for the users with two
+	// secrets. It is nil if a node has not reported them.
+	Secrets []SecretUse `json:"secrets,omitzero"`
+}
+
+// SecretUse says when the clients of one node have used a secret of a user.
+type SecretUse struct {
+	User    string `json:"user"`
+	ID      string `json:"id"`
+	FirstMS int64  `json:"first_ms"` // the time since the first use
+	LastMS  int64  `json:"last_ms"`  // the time since the latest use
 }
 
 // OtherClients replaces the address or the user in a row that sums up clients beyond a limit.

@@ -111,7 +111,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 	remote := hostAddr(nc.RemoteAddr())
 	c.isLocal = remote.IsLoopback() || remote.IsValid() && remote == hostAddr(nc.LocalAddr())
 	c.scratch.failover.srv = c.srv
-	c.setClient(cfg.Secrets.Anybody())
+	c.setClient(cfg.Secrets.Anybody(cfg.Node.Users()))
 	return c
 }
 

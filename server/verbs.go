@@ -96,11 +96,11 @@ func (c *conn) serveVerb(i int32) error {
 }
 
 // allows reports whether the client may use verbs of a level. The rights of a user change while its
-// connection is open.
+// connection is open, and a client without a secret can lose its rights.
 func (c *conn) allows(needs access.Level) bool {
 	switch {
 	case c.who.Name() == "":
-		return c.level >= needs
+		return c.level >= needs && (needs == access.Nothing || c.who.User() != rights.Nobody())
 	case needs == access.Read: // Avoid LevelOf, which would search the rules for a write permission.
 		return c.who.User() != rights.Nobody()
 	}

@@ -129,7 +129,7 @@ func (rq *request) authenticate() error {
 // may. The verb ACCESS also refuses a wrong secret.
 func (rq *request) identify() *rights.Login {
 	if rq.r.Header.Get("Authorization") == "" {
-		return rq.cfg.Secrets.Anybody()
+		return rq.cfg.Secrets.Anybody(rq.users)
 	}
 	name, password, ok := rq.r.BasicAuth()
 	if !ok {

@@ -36,7 +36,7 @@ func (rq *request) serveClients() error {
 	list := rq.cfg.Node.Clients(rq.ctx)
 	rows := load.Group(list.Clients, by)
 	load.Sort(rows, order)
-	list.Clients = rows[:min(limit, len(rows))]
+	list.Clients, list.Secrets = rows[:min(limit, len(rows))], nil
 	return rq.send(list)
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/text/secretenv"
 )
 
@@ -165,15 +167,29 @@ func (v *clusterFileVerb) askMembers(ctx context.Context) (setup.Members, error)
 
 // checkSecrets returns client.ErrPermission if the cluster needs secrets that the machine's files lack,
 // as when the service gets them from elsewhere. A cluster file without those secrets would turn
-// authentication off.
-func (v *clusterFileVerb) checkSecrets(ctx context.Context, addrs []string) (err error) {
-	for variable, path := range map[string]string{secretenv.RWVariable: ctl.Users + "/-", secretenv.ROVariable: ctl.Lease} {
+// authentication off. Users close reads by themselves, so their cluster needs no secret for reads.
+func (v *clusterFileVerb) checkSecrets(ctx context.Context, addrs []string) error {
+	askWith := func(variable string, ask func(context.Context, *client.Client) error) error {
 		login := nodeLogin(v.machine)
 		login.Secret, login.OldSecret = v.machine.Secret(variable), v.machine.Secret(variable+"_OLD")
-		err = errors.Join(err, askCluster(ctx, login, addrs, func(ctx context.Context, c *client.Client) error {
-			_, _, err := c.Get(ctx, path, client.Local())
-			return err
-		}))
+		return askCluster(ctx, login, addrs, ask)
 	}
-	return err
+
+	hasUsers := false
+	err := askWith(secretenv.RWVariable, func(ctx context.Context, c *client.Client) error {
+		for f, err := range c.Walk(ctx, rights.FilePath("*"), client.Local()) {
+			if err != nil {
+				return err
+			}
+			hasUsers = hasUsers || !rights.IsGroup(path.Base(f.Path))
+		}
+		return nil
+	})
+	if err != nil || hasUsers && v.machine.Secret(secretenv.ROVariable) == "" {
+		return err
+	}
+	return askWith(secretenv.ROVariable, func(ctx context.Context, c *client.Client) error {
+		_, _, err := c.Get(ctx, ctl.Lease, client.Local())
+		return err
+	})
 }

@@ -29,7 +29,7 @@ func (o *dnsOptions) listen(cfg *peer.Config) (*dnsserver.Server, error) {
 	if !o.open && o.User == "" && !isOpenToRead(cfg) {
 		return nil, errDNSNeedsNoSecret
 	}
-	o.Log = cfg.Log
+	o.Log, o.UntilUsers = cfg.Log, !o.open && cfg.Secrets.UsersCloseReads()
 	return dnsserver.Listen(o.Config)
 }
 
@@ -70,7 +70,7 @@ func (d *dnsPart) close() {
 	d.parts.Wait()
 }
 
-// isOpenToRead reports whether everyone who reaches the node may read the tree.
+// isOpenToRead reports whether everyone who reaches the node may read a tree without users.
 func isOpenToRead(cfg *peer.Config) bool {
 	return cfg.Secrets.Everybody() >= access.Read && !cfg.ClientKeys
 }

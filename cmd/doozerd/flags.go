@@ -224,7 +224,7 @@ func (opt *options) addAccessFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&cfg.ClientKeys, "tlsclients", false,
 		"require client certificates from the CA (mTLS), also from browsers")
 	fs.BoolVar(&cfg.OpenReads, "open-reads", false,
-		"allow unauthenticated reads at this node, although its cluster has DOOZER_ROSECRET")
+		"allow unauthenticated reads at this node, despite users or the others' DOOZER_ROSECRET")
 	fs.BoolVar(&opt.openWrites, "open-writes", false,
 		"give unauthenticated clients and nodes full access despite DOOZER_RWSECRET, "+
 			"while you roll out the first secret")

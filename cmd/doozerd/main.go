@@ -190,6 +190,9 @@ func (opt *options) readSecrets(stderr io.Writer) (err error) {
 	if err == nil && opt.openWrites {
 		opt.peer.Secrets = opt.peer.Secrets.Optional()
 	}
+	if err == nil && opt.peer.OpenReads {
+		opt.peer.Secrets = opt.peer.Secrets.WithOpenReads()
+	}
 	return cmp.Or(err, opt.checkEmptySecrets())
 }
 

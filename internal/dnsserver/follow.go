@@ -52,8 +52,8 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 	}
 	defer changes.Close()
 
-	// replaced signals a change of the user's rules, or of any group. Without a user, its channels are
-	// nil and never ready.
+	// replaced signals a change of the user's rules, or of any group. With Config.UntilUsers it
+	// signals a change of any user. Otherwise its channels are nil and never ready.
 	var replaced [2]<-chan struct{}
 	if s.user != "" {
 		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // watch all groups: the user may be in any
@@ -64,6 +64,14 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		if rights.UserIn(st.View(), s.user) == rights.Nobody() {
 			s.log.Warn("DNS shows no services: the user of dns-user, or one of its groups, is missing or invalid",
 				"user", strings.SplitN(s.user, ":", 2)[0]) // omit a secret that was given by mistake
+		}
+	}
+	if s.closes {
+		users, _ := st.Watch(store.MustCompileGlob(rights.FilePath("*")), 0)
+		defer users.Close()
+		replaced[0] = users.Ready()
+		if rights.HasUsers(st.View()) {
+			warn("DNS shows no services, because the cluster has users: set dns-user, or dns-open")
 		}
 	}
 
@@ -160,6 +168,9 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 // visible returns the part of the tree v that DNS may show. It reads the user's permissions from the
 // view rules, which may be newer than v.
 func (s *Server) visible(ctx context.Context, v, rules store.View) visible.View {
+	if s.closes && rights.HasUsers(rules) {
+		return visible.New(ctx, v, rights.Nobody())
+	}
 	if s.user == "" {
 		return visible.New(ctx, v, nil)
 	}

@@ -37,6 +37,9 @@ type Config struct {
 	Dir  string // the directory of the services, as in "/services"
 	User string // DNS shows only what this Doozer user may read; "" shows all
 	Log  *slog.Logger
+
+	// UntilUsers, without User, hides all services while the tree has a user, since reads then need a login.
+	UntilUsers bool
 }
 
 // maxZone is the maximum length of the zone's domain. It leaves room for the longest names of services
@@ -77,6 +80,7 @@ type Server struct {
 	files   store.Glob
 	dir     string
 	user    string // DNS shows only what this Doozer user may read; "" shows all
+	closes  bool   // see Config.UntilUsers
 	log     *slog.Logger
 	udp     *net.UDPConn
 	tcp     net.Listener
@@ -102,6 +106,7 @@ func Listen(cfg Config) (*Server, error) {
 		files:   glob,
 		dir:     cfg.Dir,
 		user:    cfg.User,
+		closes:  cfg.UntilUsers && cfg.User == "",
 		log:     cfg.Log,
 		conns:   newConnLimit(),
 		metrics: newMetrics(),

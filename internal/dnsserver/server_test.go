@@ -392,6 +392,23 @@ func TestDNSShowsWhatUserMayRead(t *testing.T) {
 	awaitAddrs(t, s.Addr(), "db.doozer.")
 }
 
+func TestUsersCloseDNS(t *testing.T) {
+	s, _ := startServerFor(t, "127.0.0.1:0", "")
+	s.closes = true
+	tr := newTree(t)
+	tr.set(t, "/services/web/a", "10.0.0.1:80")
+	ctx, cancel := context.WithCancel(t.Context())
+	var following sync.WaitGroup
+	following.Go(func() { s.Follow(ctx, tr.Store, nil, func(string, ...any) {}) })
+	defer following.Wait()
+	defer cancel()
+	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.0.1")
+	tr.set(t, "/ctl/user/web", "read /services/**\n")
+	awaitAddrs(t, s.Addr(), "web.doozer.")
+	tr.del(t, "/ctl/user/web")
+	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.0.1")
+}
+
 // In the durable mode, neither the first zone nor a later one has a change that is not on disk.
 func TestFollowShowsDurableChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -25,12 +25,12 @@ func (u *User) JoinGroups(find func(group string) *User) {
 // do nothing: its Login has the user Nobody.
 func (u *User) MissingGroup() string { return u.missing }
 
-// ruleFor returns the rule that decides about a path, or nil: the last matching rule of the user, or
-// else of its groups. It avoids the iterator lastRulesFirst, because searches call ruleFor for each
-// file.
+// ruleFor returns the rule that decides about a path, or nil: the last rule of the user that covers
+// it, or else of its groups. It avoids the iterator lastRulesFirst, because searches call ruleFor for
+// each file.
 func (u *User) ruleFor(path string) *Rule {
 	for i := len(u.Rules) - 1; i >= 0; i-- {
-		if r := &u.Rules[i]; r.Glob.Match(path) {
+		if r := &u.Rules[i]; r.Covers(path) {
 			return r
 		}
 	}
@@ -43,13 +43,14 @@ func (u *User) ruleFor(path string) *Rule {
 }
 
 // lastRulesFirst yields the rules that apply to the user, in order of precedence: the user's own rules,
-// and then those of its groups, each list from last to first.
+// and then those of its groups, each list from last to first. A denial can come as two rules, so that
+// callers need to look only at the globs.
 func (u *User) lastRulesFirst() iter.Seq[*Rule] {
 	return func(yield func(*Rule) bool) {
 		rules := u.Rules
 		for left := len(u.joined); ; left-- {
 			for i := len(rules) - 1; i >= 0; i-- {
-				if !yield(&rules[i]) {
+				if r := &rules[i]; !yield(r) || r.below != nil && !yield(r.below) {
 					return
 				}
 			}

@@ -34,10 +34,18 @@ func ParseRight(word string) (Right, error) {
 	return None, fmt.Errorf("%.40q is not a permission: use read, write or none", word)
 }
 
-// Rule gives a right for the paths that match a glob.
+// Rule gives a right for the paths that it covers.
 type Rule struct {
 	Right Right
 	Glob  store.Glob
+
+	below *Rule // denies the paths below the matches of a denial; nil if Glob needs no such rule
+}
+
+// Covers reports whether the rule applies to a path: its glob matches the path or, for a denial, a
+// directory above the path.
+func (r *Rule) Covers(path string) bool {
+	return r.Glob.Match(path) || r.below != nil && r.below.Glob.Match(path)
 }
 
 // NewRule returns a rule, or an error if the glob is invalid, is "/", or only matches paths at or below
@@ -48,7 +56,16 @@ func NewRule(r Right, glob string) (Rule, error) {
 		err = fmt.Errorf("%s matches no file to which rules apply: no rule changes what users may do below %s",
 			glob, ctl.Dir)
 	}
-	return Rule{r, g}, err
+	if err != nil || r != None || strings.HasSuffix(glob, "**") {
+		return Rule{Right: r, Glob: g}, err
+	}
+
+	const all = "/**"
+	for len(glob+all) > store.MaxPath { // a shorter glob denies more, which is the safe side
+		glob = glob[:strings.LastIndex(glob, "/")]
+	}
+	below, err := store.CompileGlob(glob + all)
+	return Rule{r, g, &Rule{Right: None, Glob: below}}, err
 }
 
 // String returns the rule as a line of a user's file.
@@ -69,6 +86,8 @@ type User struct {
 	missing  string        // a group that JoinGroups has not found, or ""
 	replaced chan struct{} // closed when this version of the user is replaced
 	pace     *Pace         // throttles the user's searches through hidden files
+
+	uses [MaxSecrets]*secretUse // the use of each of Secrets, for a user in a table of Users
 }
 
 // Limits of users and their files. Each read checks the rules one by one. A rule takes up to 1 kB

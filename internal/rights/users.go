@@ -19,6 +19,7 @@ type Users struct {
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
 	rests  restQueue // throttles all users' searches through hidden files together
+	exist  bool      // the tree has a user: see HasUsers
 }
 
 // Change calls apply, which changes the files of the users and groups with these names, and then reads
@@ -30,6 +31,7 @@ func (t *Users) Change(names []string, apply func() store.View) (invalid []error
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := apply()
+	t.exist = HasUsers(v)
 	if names == nil {
 		names = slices.Collect(maps.Keys(t.byName))
 		if present, err := v.Entries(ctl.Users, 0); err == nil {
@@ -91,7 +93,8 @@ func lostGroupError(group string, users []string) error {
 func (t *Users) readUser(v store.View, name string) error {
 	text, rev := v.Get(FilePath(name))
 	var pace *Pace
-	if old := t.byName[name]; old != nil {
+	old := t.byName[name]
+	if old != nil {
 		if old.Rev == rev {
 			return nil
 		}
@@ -112,11 +115,34 @@ func (t *Users) readUser(v store.View, name string) error {
 	}
 
 	u.Rev, u.replaced, u.pace = rev, make(chan struct{}), pace
+	u.trackSecrets(old)
 	if t.byName == nil {
 		t.byName = make(map[string]*User)
 	}
 	t.byName[name] = u
 	return nil
+}
+
+// HasUsers reports whether a tree has the file of a user. An invalid file counts, so that a typo in it
+// does not open reads. A group does not count.
+func HasUsers(v store.View) bool {
+	names, err := v.Entries(ctl.Users, 0)
+	if err != nil {
+		return false
+	}
+	for name := range names {
+		if !IsGroup(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// All returns the users and groups, sorted by name.
+func (t *Users) All() []*User {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.SortedFunc(maps.Values(t.byName), func(a, b *User) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // ChangedBy returns the names of the users and groups whose files a mutation may change. It returns nil
@@ -161,7 +187,7 @@ func findUser(v store.View, name string) *User {
 type Login struct {
 	fixed *User // Reader or Nobody, for a client that has no user in the tree
 	users *Users
-	name  string
+	name  string // "" for a client without a secret: see Users.Anonymous
 	with  Secret
 
 	byName bool // the login has no secret: see LoginByName
@@ -178,6 +204,10 @@ func AsReader() *Login { return readerLogin }
 
 // AsNobody returns the login of clients that have no rights.
 func AsNobody() *Login { return nobodyLogin }
+
+// Anonymous returns the login of a client without a secret. It is a Reader while the tree has no user, and
+// Nobody otherwise: rules would protect nothing if a client could read all files without a login.
+func (t *Users) Anonymous() *Login { return &Login{users: t} }
 
 // Login returns the login of a client that presents a name and a secret. It is not ok if there is
 // no such user, or the secret is wrong.
@@ -221,12 +251,16 @@ func (l *Login) User() *User {
 
 	l.users.mu.RLock()
 	defer l.users.mu.RUnlock()
+	if l.name == "" && !l.users.exist {
+		return reader
+	}
 	if u := l.users.byName[l.name]; u != nil && u.missing == "" {
 		if l.byName {
 			return u
 		}
 		for i := range u.Secrets {
 			if u.Secrets[i].Hash == l.with.Hash { // equal hashes imply equal salts
+				u.uses[i].record()
 				return u
 			}
 		}

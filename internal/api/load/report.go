@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -22,6 +23,21 @@ type Report struct {
 	// sessions in the tree, where their author is doozer-etcd, since Rows already counts them. It is ""
 	// if the node has no port for etcd's clients.
 	LeasePrefix string `json:"lease_prefix,omitempty"`
+
+	// Secrets is the use of the users' secrets. It is nil if the sender does not record that.
+	Secrets []proto.SecretUse `json:"secrets,omitzero"`
+}
+
+// MergeSecrets returns the uses of secrets in all reports, or nil if one of the reports lacks them.
+func MergeSecrets(reports map[string]Report) []proto.SecretUse {
+	all := []proto.SecretUse{}
+	for _, report := range reports {
+		if report.Secrets == nil {
+			return nil
+		}
+		all = append(all, report.Secrets...)
+	}
+	return all
 }
 
 // Merge returns the busiest clients of a cluster, from its tree and from the nodes' reports, which are

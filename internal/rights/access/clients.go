@@ -15,6 +15,10 @@ import (
 // A trailing newline is ignored. Nodes strip it from their own secrets, but programs such as Prometheus
 // present the same file or Kubernetes Secret unchanged.
 func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Login, ok bool) {
+	if len(secret) == 0 {
+		who = s.Anybody(users)
+		return who, who.User() != rights.Nobody()
+	}
 	if level, ok := s.Grant(secret); ok {
 		return loginAt(level), true
 	}
@@ -34,7 +38,12 @@ func (s *Secrets) Identify(users *rights.Users, secret []byte) (who *rights.Logi
 }
 
 // Anybody returns the login of a client that presents no secret.
-func (s *Secrets) Anybody() *rights.Login { return loginAt(s.Everybody()) }
+func (s *Secrets) Anybody(users *rights.Users) *rights.Login {
+	if s.UsersCloseReads() {
+		return users.Anonymous()
+	}
+	return loginAt(s.Everybody())
+}
 
 // loginAt returns the login for a secret of the cluster that grants level. A nil login has full access.
 func loginAt(level Level) *rights.Login {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
@@ -48,9 +49,9 @@ func TestIdentify(t *testing.T) {
 		assert.T(t, !ok, wrong)
 		assert.T(t, who.User() == rights.Nobody(), wrong)
 	}
-	assert.T(t, Open().Anybody().User() == nil)
-	assert.T(t, guarded(t, "rw", "").Anybody().User() == rights.Reader())
-	assert.T(t, s.Anybody().User() == rights.Nobody())
+	assert.T(t, Open().Anybody(users).User() == nil)
+	assert.T(t, guarded(t, "rw", "").WithOpenReads().Anybody(users).User() == rights.Reader())
+	assert.T(t, s.Anybody(users).User() == rights.Nobody())
 }
 
 func TestLevelOfUsers(t *testing.T) {
@@ -62,4 +63,39 @@ func TestLevelOfUsers(t *testing.T) {
 	assert.Equal(t, Write, LevelOf(nil))
 	assert.Equal(t, Read, LevelOf(rights.Reader()))
 	assert.Equal(t, Nothing, LevelOf(rights.Nobody()))
+}
+
+// A client without a secret loses its reads with the first user, even if it has logged in before.
+func TestUsersCloseReads(t *testing.T) {
+	st, err := store.New(store.Config{})
+	assert.Equal(t, nil, err)
+	users, s := new(rights.Users), guarded(t, "rw", "")
+	early := s.Anybody(users)
+
+	for _, c := range []struct {
+		kind       store.StepKind
+		path, text string
+		want       *rights.User
+	}{
+		{store.Set, ctl.Format, "2", rights.Reader()}, // groups need this format
+		{store.Set, "/ctl/user/@group", "read /**", rights.Reader()},
+		{store.Set, "/ctl/user/web", "read /web/**", rights.Nobody()},
+		{store.Set, "/ctl/user/web", "invalid", rights.Nobody()},
+		{store.Del, "/ctl/user/web", "", rights.Reader()},
+	} {
+		step := store.Step{Kind: c.kind, Path: c.path, Rev: store.Clobber, Value: []byte(c.text)}
+		mutation, err := store.EncodeTxn([]store.Step{step})
+		assert.Equal(t, nil, err)
+		users.Change(nil, func() store.View {
+			rev := st.View().Applied() + 1
+			assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: rev, Mutation: mutation}}, rev, nil))
+			return st.View()
+		})
+
+		who, ok := s.Identify(users, nil)
+		assert.T(t, early.User() == c.want && who.User() == c.want, c)
+		assert.Equal(t, c.want == rights.Reader(), ok, c)
+		assert.T(t, s.WithOpenReads().Anybody(users).User() == rights.Reader(), c)
+		assert.T(t, s.Optional().Anybody(users).User().IsAdmin(), c)
+	}
 }

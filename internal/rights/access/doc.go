@@ -6,7 +6,8 @@
 // There are three levels: Nothing, Read and Write. Package proto/verbs has the level that each
 // verb needs. The server checks it for each request, and the web page for each HTTP request. A secret
 // for reads or writes that is not set counts as the empty secret, and every connection begins as if it
-// had presented that one. All other rules follow from this.
+// had presented that one. The exception is that users close such open reads: see
+// Secrets.UsersCloseReads.
 //
 // Secrets.Identify also knows the users of the tree, who have secrets and permissions of their own: see
 // package internal/rights.

@@ -52,6 +52,7 @@ type Secrets struct {
 	metrics     []byte  // SHA-256 of Config.Metrics; nil: it is not set
 	nextMetrics []byte  // SHA-256 of Config.NextMetrics; nil if that is empty
 	hasOld      bool    // a previous secret is still accepted, during a rotation
+	openReads   bool    // see WithOpenReads
 }
 
 // grant is the access level that one secret gives.
@@ -155,6 +156,17 @@ func (s *Secrets) Optional() *Secrets {
 	return &optional
 }
 
+// WithOpenReads returns a copy of s with which users do not close reads: see UsersCloseReads.
+func (s *Secrets) WithOpenReads() *Secrets {
+	open := *s
+	open.openReads = true
+	return &open
+}
+
+// UsersCloseReads reports whether clients without a secret may read only while the tree has no user. That
+// is the case if only the secret for writes is set, unless open reads were asked for.
+func (s *Secrets) UsersCloseReads() bool { return !s.openReads && s.Everybody() == Read }
+
 // Grant returns what a client may do that presents a secret. If the secret is wrong, ok is false
 // and the level is Nothing. The empty secret grants what all clients may do.
 func (s *Secrets) Grant(secret []byte) (level Level, ok bool) {
@@ -200,7 +212,7 @@ func (s *Secrets) IsForMetrics(secret []byte) bool {
 	return hmac.Equal(sum[:], s.metrics) || hmac.Equal(sum[:], s.nextMetrics)
 }
 
-// Everybody returns what clients may do without a secret.
+// Everybody returns what clients may do without a secret, while the tree has no user: see Anybody.
 func (s *Secrets) Everybody() Level {
 	level, _ := s.Grant(nil)
 	return level
@@ -212,6 +224,9 @@ func (s *Secrets) String() string {
 	case Write:
 		return "open"
 	case Read:
+		if s.UsersCloseReads() {
+			return "reads are open while there is no user"
+		}
 		return "reads are open"
 	}
 	return "by secret"

@@ -95,11 +95,11 @@ func RandomSteps(r *rand.Rand) (steps []store.Step) {
 
 // RandomRules returns up to four rules, each on a line.
 func RandomRules(r *rand.Rand) string {
+	globs := []string{"/**", "/d1/**", "/d1/d1/**", "/*/f1", "/d2/*", "/**/f2", "/d1/f1", "/d2/d1/f1", "/d1", "/*/d1"}
 	var text strings.Builder
 	for range r.IntN(5) {
 		right := []string{"none", "read", "write"}[r.IntN(3)]
-		glob := []string{"/**", "/d1/**", "/d1/d1/**", "/*/f1", "/d2/*", "/**/f2", "/d1/f1", "/d2/d1/f1"}[r.IntN(8)]
-		fmt.Fprintln(&text, right, glob)
+		fmt.Fprintln(&text, right, globs[r.IntN(len(globs))])
 	}
 	return text.String()
 }

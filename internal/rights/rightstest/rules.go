@@ -14,9 +14,10 @@ import (
 // package rights: plain functions that look at one path after the other.
 type Rules string
 
-// May reports whether the last rule that matches a path has one of the words, such as "write". Of
-// ctl.Dir it models only a few public files, and the links, health reports and drain marks, which have
-// the rights of the files that they describe.
+// May reports whether the last rule that matches a path has one of the words, such as "write". A rule
+// with "none" also counts if it matches a directory above the path. Of ctl.Dir it models only a few
+// public files, and the links, health reports and drain marks, which have the rights of the files that
+// they describe.
 func (r Rules) May(path string, words ...string) bool {
 	if linked, ok := strings.CutPrefix(path, ctl.Links); ok {
 		ofService := strings.HasPrefix(linked, ctl.Unhealthy+"/") || strings.HasPrefix(linked, ctl.Drained+"/")
@@ -34,8 +35,11 @@ func (r Rules) May(path string, words ...string) bool {
 
 	last := ""
 	for rule := range strings.Lines(string(r)) {
-		if word, glob, ok := strings.Cut(strings.TrimSpace(rule), " "); ok && matches(glob, path) {
-			last = word
+		word, glob, ok := strings.Cut(strings.TrimSpace(rule), " ")
+		for end := len(path); ok && end > 0; end = strings.LastIndex(path[:end], "/") {
+			if (end == len(path) || word == "none") && matches(glob, path[:end]) {
+				last = word
+			}
 		}
 	}
 	return slices.Contains(words, last)

@@ -24,7 +24,7 @@ type sameRights struct {
 // returns the error itself. Call it before Next.
 func (c *Changes) EndWithRights(st *store.Store, from int64) error {
 	if c.who.Name() == "" {
-		return nil // the rights of the cluster's secrets never change
+		return nil // a client that is no user loses all of its rights, or none
 	}
 	c.same = &sameRights{store: st, from: from}
 	return c.same.check(c.who.User(), c.glob)

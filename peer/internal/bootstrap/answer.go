@@ -141,7 +141,7 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 // mayLearnReason reports whether the refusal of a request may say why the node waits. It may if the
 // request presents a secret that allows reads, or asks for the status while reads need no secret. ACCESS
 // is refused like all requests, so that clients go on to another node. Other verbs get
-// proto.ReasonNoTree, by which nodes recognize a waiting node: see deniesReads.
+// proto.ReasonNoTree.
 func mayLearnReason(secrets *access.Secrets, req *proto.Request) bool {
 	level := secrets.Everybody()
 	switch req.GetVerb() {

@@ -15,7 +15,6 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/peer/internal/snapshot"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -97,58 +96,17 @@ func attachTo(
 }
 
 // checkReads refuses to join a cluster through the node at addr if reads require a secret there, but not
-// here: this node would show the whole tree to every client that reaches it. It asks as a client without
-// a secret does, and so sees what such a client gets. Nodes that have joined do not compare their
-// secrets for reads, so these can be changed node by node.
+// here: this node would show the whole tree to every client that reaches it. Nodes that have joined do
+// not compare their secrets for reads, so these can be changed node by node.
 func (cfg *Config) checkReads(ctx context.Context, me *handshake.Identity, addr string) error {
 	if cfg.OpenReads || me.Secrets.Everybody() != access.Read {
 		return nil
 	}
-	denied, err := deniesReads(ctx, me, addr)
-	if err != nil || !denied {
+	if hello, err := me.Ask(ctx, addr); err != nil || !hello.ReadsTakeSecret {
 		return err
-	}
-	if _, err := me.Ask(ctx, addr); err != nil {
-		return err // other reasons to refuse this node come first
 	}
 	return fmt.Errorf("%s: %w: that node requires a secret for reads and this node does not, so it would expose the tree: "+
 		"set %s, or -open-reads if that is intended", addr, handshake.ErrRefused, secretenv.ROVariable)
-}
-
-// deniesReads reports whether the node at addr requires a secret for reads. It tries to read an invalid
-// path, so that the answer needs no quorum.
-func deniesReads(ctx context.Context, me *handshake.Identity, addr string) (bool, error) {
-	ctx, cancel := handshake.WithTimeout(ctx)
-	defer cancel()
-	nc, err := me.Connect(ctx, addr)
-	if err != nil {
-		return false, err
-	}
-
-	conn := proto.NewConn(nc, proto.ConnConfig{})
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := conn.Queue(&proto.Request{Verb: proto.Request_GET.Enum(), Path: new("")}); err != nil {
-		return false, err
-	}
-
-	conn.Flush()
-	var answer proto.Response
-	if err := handshake.ReadMessage(conn, &answer); err != nil {
-		return false, fmt.Errorf("%s: cannot check whether reads require a secret: %w", addr, err)
-	}
-
-	switch code := answer.GetErrCode(); {
-	case answer.Cause() == proto.ReasonDenied:
-		return true, nil
-	case code == proto.Response_BAD_PATH:
-		return false, nil
-	case code == proto.Response_READONLY && answer.Cause() != proto.ReasonNoTree:
-		// A recovered cluster briefly refuses clients, but gives this answer only to those that may read.
-		return false, nil
-	default: // for example, the node has too many clients
-		return false, fmt.Errorf("%s: cannot check whether reads require a secret: %s %s", addr, code, answer.GetErrDetail())
-	}
 }
 
 // checkSecrets refuses to join a cluster if one of its nodes does not have this node's secret yet. The

@@ -59,7 +59,7 @@ type Identity struct {
 	Superseded bool
 }
 
-// ReadsTakeSecret reports whether a client without a secret can read nothing here.
+// ReadsTakeSecret reports whether this node has a secret for reads.
 func (me *Identity) ReadsTakeSecret() bool { return me.Secrets.Everybody() == access.Nothing }
 
 // drillPrefix is prepended to the cluster's name in a drill, which is a rehearsal of a restore.

@@ -121,6 +121,9 @@ func (m *Machine) checkSecrets(c *Cluster) (err error) {
 // checkAccess returns an error if the next settings would turn off authentication that a node has.
 func (m *Machine) checkAccess(next values) (err error) {
 	for _, name := range settings.NodeNames(settings.OpensAccess) {
+		if name == "open-reads" && m.secrets[secretenv.ROVariable] == "" {
+			continue // the file also has "open = reads", and the machine has no secret for reads to lose
+		}
 		if m.IsNode() && m.secrets[secretenv.RWVariable] != "" && next.isOn(name) && !m.settings.isOn(name) {
 			err = errors.Join(err, fmt.Errorf("the cluster file would turn off authentication: it sets %s", name))
 		}

@@ -3,21 +3,19 @@ package admin
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/ha/doozer/cmd/doozer/internal/overlap"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 )
 
 // If several groups of a user have a rule for a path, the last group decides. So one group can override
-// another: it can revoke a permission, or grant a forbidden one. This file warns when a change to a user
-// or group creates or removes such an override.
+// another, and revoke a permission. This file warns when a change to a user or group creates or removes
+// such an override.
 
-// groupRule is a rule of a group.
+// groupRule is a rule of a group or a user.
 type groupRule struct {
 	group string
 	right rights.Right
@@ -27,8 +25,8 @@ type groupRule struct {
 // String returns the rule for a message.
 func (r groupRule) String() string { return fmt.Sprintf(`"%s %s" of %s`, r.right, r.glob, r.group) }
 
-// override is a pair of rules from two groups of a user. The later rule either reduces the permission
-// that the earlier rule grants, or grants access where the earlier rule says "none".
+// override is a pair of rules from two groups of a user. The later rule reduces the permission that the
+// earlier rule grants.
 type override struct{ earlier, later groupRule }
 
 // overrideAt is an override with an example of a path to which it applies.
@@ -43,7 +41,7 @@ type userSet map[string]*rights.User
 // overrideOf returns the two rules involved if a user's permission for path comes from one group's rule
 // overriding that of an earlier group.
 func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool) {
-	isException := func(r rights.Rule) bool { return r.Glob.Match(path) }
+	isException := func(r rights.Rule) bool { return r.Covers(path) }
 	if slices.ContainsFunc(u.Rules, isException) {
 		return o, false
 	}
@@ -52,8 +50,7 @@ func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool)
 			o = override{o.later, groupRule{name, rule.Right, rule.Glob.String()}}
 		}
 	}
-	lifts := o.earlier.right == rights.None && o.later.right > rights.None
-	return o, o.earlier.group != "" && (lifts || o.later.right < o.earlier.right)
+	return o, o.earlier.group != "" && o.later.right < o.earlier.right
 }
 
 // overridesOf returns the cases in which a rule of one of u's groups overrides that of an earlier group,
@@ -63,21 +60,10 @@ func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete boo
 	if u == nil || len(u.Groups) < 2 {
 		return nil, true
 	}
-	rules := slices.Clone(u.Rules)
-	for _, name := range u.Groups {
-		if all[name] == nil { // a user with a missing group has no permissions
-			return nil, true
-		}
-		rules = append(rules, all[name].Rules...)
+	if slices.ContainsFunc(u.Groups, func(name string) bool { return all[name] == nil }) {
+		return nil, true // a user with a missing group has no permissions
 	}
-	// The loop below tests one example path for each combination of globs. Rules do not apply in /ctl, so
-	// its globs are included, to ensure that there are also examples outside it.
-	globs := []string{ctl.Dir, ctl.Dir + "/**"}
-	for _, r := range rules {
-		globs = append(globs, r.Glob.String())
-	}
-
-	paths, complete := overlap.Examples(globs)
+	paths, complete := examplePaths(all.rulesOf(append([]string{u.Name}, u.Groups...)...))
 	for _, path := range paths {
 		if o, ok := all.overrideOf(u, path); ok && !hasOverride(found, o) {
 			found = append(found, overrideAt{o, path})
@@ -126,7 +112,7 @@ func orderEffects(before, after userSet, name string) (effects []string) {
 	return effects
 }
 
-// readConcerned returns the stored users and groups that orderWarnings needs for a change. It
+// readConcerned returns the stored users and groups that the checks need for a change. It
 // leaves out invalid files, which grant nothing.
 func readConcerned(ctx context.Context, inv *subcmd.Invocation, changed []*rights.User) (userSet, error) {
 	globs := []string{ctl.GroupMark + "*"}
@@ -161,17 +147,11 @@ const (
 // orderWarnings returns a warning for each case in which the changed users or groups make one group's
 // rule start or stop overriding another group's rule. Each warning names the affected users.
 func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
-	after, isChanged := maps.Clone(before), make(map[string]bool)
-	for _, u := range changed {
-		after[u.Name], isChanged[u.Name] = u, true
-	}
-
+	after, names := before.withChanges(changed)
 	concerned := make(map[string][]string) // the names of the affected users, by effect
-	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if isChanged[name] || slices.ContainsFunc(after[name].Groups, func(g string) bool { return isChanged[g] }) {
-			for _, effect := range orderEffects(before, after, name) {
-				concerned[effect] = append(concerned[effect], name)
-			}
+	for _, name := range names {
+		for _, effect := range orderEffects(before, after, name) {
+			concerned[effect] = append(concerned[effect], name)
 		}
 	}
 
@@ -186,27 +166,26 @@ func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
 	return warnings
 }
 
-// saveAndWarn saves users or groups, and warns of the effects that the order of groups has.
+// saveAndWarn saves users or groups, unless that lifts a denial. It warns of the effects that the order
+// of groups has.
 func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) error {
-	var before userSet
-	isOrdered := func(u *rights.User) bool { return len(u.Groups) > 0 || rights.IsGroup(u.Name) }
-	if slices.ContainsFunc(changed, isOrdered) {
-		var err error
-		if before, err = readConcerned(ctx, c.inv, changed); err != nil {
+	before, err := readConcerned(ctx, c.inv, changed)
+	if err != nil {
+		return err
+	}
+	if after, names := before.withChanges(changed); !c.expose {
+		if err := checkDenials(before, after, names); err != nil {
 			return err
 		}
 	}
 
-	var err error
 	for i, u := range changed {
 		if err = c.save(ctx, u); err != nil {
 			changed = changed[:i]
 			break
 		}
 	}
-	if before != nil {
-		c.reportOrder(orderWarnings(before, changed))
-	}
+	c.reportOrder(orderWarnings(before, changed))
 	return err
 }
 

@@ -21,6 +21,7 @@ import (
 // UserVerb is "doozer user".
 var UserVerb = subcmd.Verb{
 	Name: "user", Args: "[<change> <name> ...]", Max: -1, Formats: "json", Durable: true,
+	Force: "remove a secret that is in use, or add a rule that looks mistaken",
 	Brief: "manage users, groups and permissions",
 	Help: `Manages users and access rules (ACLs). Needs an administrator or
 DOOZER_RWSECRET. Changes apply at once, also to open connections:
@@ -34,7 +35,7 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user secret <name>
       add a second secret, and print it
   user secret <name> remove [id]
-      remove that secret, or the older one
+      remove that secret, or the older one. Asks first if it is in use
   user remove <name>
       remove the user, and end its watches. Its sessions end with their leases
   user list [name]
@@ -43,7 +44,8 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
       add users to a group, or remove them
 
 <permission> is read, write (which includes read) or none. The default is none.
-Quote globs. -save writes a client file, which is all that a program needs:
+A denial (none) also covers all below its path. Quote globs. -save writes a
+client file, which is all that a program needs:
 
     $ doozer user add deploy read '/app/**' write '/app/web/**' -save deploy
     $ doozer user rule deploy none '/app/web/keys/**'
@@ -60,12 +62,15 @@ with add, rule, list and remove:
 
 - Groups apply in the order joined, and the user's own rules last. A change
   warns if one group overrides another. "user join -at 1" puts a group first.
+- Exit status 5: a wider rule or group would lift a denial, and -expose is not
+  given. Or the secret to remove is in use.
 - If a group is missing, its users can do nothing.
 - To rotate a secret, add a second one, deploy it, and remove the older one.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var c userChange
 		fs.BoolVar(&c.admin, "admin", false, "with add: grant all permissions")
+		fs.BoolVar(&c.expose, "expose", false, "make the change even if it lifts a denial")
 		fs.IntVar(&c.place, "at", 0,
 			"with rule and join: the `position` of the rule or group, from 1 (default: the last)")
 		fs.StringVar(&c.secretFile, "secret", "",

@@ -24,6 +24,7 @@ import (
 type userChange struct {
 	inv        *subcmd.Invocation
 	admin      bool
+	expose     bool
 	place      int
 	secretFile string
 	saveTo     string
@@ -111,7 +112,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		return subcmd.UsageError("each rule is a permission and a glob, in quotes, as in: read '/app/**'")
 	}
 	for pair := range slices.Chunk(words, 2) {
-		r, err := parseRule(pair[0], pair[1])
+		r, err := c.newRule(ctx, pair[0], pair[1])
 		if err != nil {
 			return err
 		}
@@ -132,12 +133,13 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		printRules(c.inv, u)
 	}
 	for _, r := range u.Rules {
-		c.warnOfGlob(ctx, r.Glob.String())
+		c.warnOfMissingFile(ctx, r)
 	}
 	return nil
 }
 
-func parseRule(right, glob string) (rights.Rule, error) {
+// newRule parses a rule. Without -f, it refuses a rule that covers less than it seems to.
+func (c *userChange) newRule(ctx context.Context, right, glob string) (rights.Rule, error) {
 	r, err := rights.ParseRight(right)
 	if err != nil {
 		return rights.Rule{}, subcmd.UsageError(err.Error())
@@ -149,16 +151,26 @@ func parseRule(right, glob string) (rights.Rule, error) {
 	if err != nil {
 		return rights.Rule{}, subcmd.UsageError(err.Error())
 	}
-	return rule, nil
+
+	switch {
+	case c.inv.Force:
+	case strings.Contains(glob, ",/"):
+		err = cli.Usagef("%s is one glob, with a comma in it: add a rule for each path, or add -f if that is meant", glob)
+	case c.grantsFileAt(ctx, rule, client.Dir):
+		err = cli.Usagef("%[1]s is a directory, and the rule would allow no file below it: write '%[1]s/**', "+
+			"or add -f if a file is meant", glob)
+	}
+	return rule, err
 }
 
 // changeRule adds a rule, or removes the one with the glob if right is the word remove.
 func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob string) error {
 	others := slices.DeleteFunc(slices.Clone(u.Rules), func(r rights.Rule) bool { return r.Glob.String() == glob })
+	var rule rights.Rule
 	switch {
 	case right != "remove":
-		rule, err := parseRule(right, glob)
-		if err != nil {
+		var err error
+		if rule, err = c.newRule(ctx, right, glob); err != nil {
 			return err
 		}
 		place := cmp.Or(c.place, len(others)+1) - 1
@@ -177,29 +189,27 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 	if err := c.saveAndWarn(ctx, u); err != nil {
 		return err
 	}
-	if right != "remove" {
-		c.warnOfGlob(ctx, glob)
-	}
+	c.warnOfMissingFile(ctx, rule)
 	return printRules(c.inv, u)
 }
 
-// warnOfGlob prints a warning if a rule probably matches less than its author thinks: its glob is
-// the path of a directory, or has several paths.
-func (c *userChange) warnOfGlob(ctx context.Context, glob string) {
-	warn := func(format string) { c.inv.Warn(format, glob) }
-	if strings.Contains(glob, ",/") {
-		warn("%s is one glob, with a comma in it: add a rule for each path")
+// grantsFileAt reports whether a rule allows a single path, which has the revision rev.
+func (c *userChange) grantsFileAt(ctx context.Context, r rights.Rule, rev int64) bool {
+	if r.Right == rights.None {
+		return false
 	}
-	if strings.ContainsAny(glob, "*?") {
-		return
+	path, isSingle := r.Glob.Path()
+	if !isSingle {
+		return false
 	}
+	_, now, err := c.inv.Client.Stat(ctx, path)
+	return err == nil && now == rev
+}
 
-	_, rev, err := c.inv.Client.Stat(ctx, glob)
-	switch {
-	case err == nil && rev == client.Dir:
-		warn("%[1]s is a directory, and a rule for it matches no file below it: did you mean '%[1]s/**'?")
-	case err == nil && rev == client.Missing:
-		warn("there is no file %[1]s yet. If it is to be a directory or a lock, write '%[1]s/**'")
+// warnOfMissingFile prints a warning if a rule allows a single path that may become a directory.
+func (c *userChange) warnOfMissingFile(ctx context.Context, r rights.Rule) {
+	if c.grantsFileAt(ctx, r, client.Missing) {
+		c.inv.Warn("there is no file %[1]s yet. If it is to be a directory or a lock, write '%[1]s/**'", r.Glob)
 	}
 }
 
@@ -219,6 +229,9 @@ func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []st
 		}
 	}
 
+	if err := c.confirmRemoval(ctx, u, i); err != nil {
+		return err
+	}
 	removed := u.Secrets[i].ID
 	u.Secrets = slices.Delete(u.Secrets, i, i+1)
 	if err := c.save(ctx, u); err != nil {
@@ -258,8 +271,7 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		return subcmd.UsageError("a group has no secret: its users have their own")
 	}
 	if len(u.Secrets) == rights.MaxSecrets {
-		return subcmd.Mismatchf(`%s has %d secrets, %s and %s: first remove the older one with "doozer user secret %[1]s remove"`,
-			u.Name, len(u.Secrets), u.Secrets[0].ID, u.Secrets[1].ID)
+		return c.refuseThirdSecret(ctx, u)
 	}
 
 	plain, err := c.newSecret(ctx)

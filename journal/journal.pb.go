@@ -10,11 +10,12 @@
 package journal
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -37,6 +38,7 @@ type Head struct {
 	LastTime      int64                  `protobuf:"varint,8,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"` // when last was received
 	Changed       int64                  `protobuf:"varint,15,opt,name=changed,proto3" json:"changed,omitempty"`                  // the time of the change of that revision, in nanoseconds since 1970; 0: unknown, and time stands in
 	Touched       *Touched               `protobuf:"bytes,16,opt,name=touched,proto3" json:"touched,omitempty"`                   // in a snapshot, optional: what has changed since an earlier one
+	Partial       bool                   `protobuf:"varint,17,opt,name=partial,proto3" json:"partial,omitempty"`                  // in a snapshot outside a journal: its writer could not read all files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -139,6 +141,13 @@ func (x *Head) GetTouched() *Touched {
 		return x.Touched
 	}
 	return nil
+}
+
+func (x *Head) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 // Touched names the files of clients that a range of revisions has changed: see touched.go.
@@ -514,7 +523,7 @@ var File_doozer_journal_proto protoreflect.FileDescriptor
 
 const file_doozer_journal_proto_rawDesc = "" +
 	"\n" +
-	"\x14doozer/journal.proto\x12\x0edoozer.journal\"\x80\x02\n" +
+	"\x14doozer/journal.proto\x12\x0edoozer.journal\"\x9a\x02\n" +
 	"\x04Head\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x0e\n" +
@@ -525,7 +534,8 @@ const file_doozer_journal_proto_rawDesc = "" +
 	"\x04last\x18\a \x01(\x03R\x04last\x12\x1b\n" +
 	"\tlast_time\x18\b \x01(\x03R\blastTime\x12\x18\n" +
 	"\achanged\x18\x0f \x01(\x03R\achanged\x121\n" +
-	"\atouched\x18\x10 \x01(\v2\x17.doozer.journal.TouchedR\atouched\"J\n" +
+	"\atouched\x18\x10 \x01(\v2\x17.doozer.journal.TouchedR\atouched\x12\x18\n" +
+	"\apartial\x18\x11 \x01(\bR\apartial\"J\n" +
 	"\aTouched\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x13\n" +
 	"\x05up_to\x18\x02 \x01(\x03R\x04upTo\x12\x14\n" +

@@ -19,7 +19,8 @@ import (
 func WriteSnapshot(w io.Writer, h *Head, files iter.Seq2[store.File, error]) error {
 	out := bufio.NewWriterSize(w, 1<<20)
 	head := &Head{Version: max(h.Version, formatVersion), Cluster: h.Cluster, Id: h.Id, Rev: h.Rev, Time: h.Time,
-		Changed: h.Changed, Last: max(h.Last, h.Rev), LastTime: max(h.LastTime, h.Time), Touched: h.Touched}
+		Changed: h.Changed, Last: max(h.Last, h.Rev), LastTime: max(h.LastTime, h.Time), Touched: h.Touched,
+		Partial: h.Partial}
 	var frame []byte
 	var at int64
 	writeFrame := func(kind byte, m message) error {

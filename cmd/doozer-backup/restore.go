@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -70,6 +71,7 @@ func (e *env) restoreTree(ctx context.Context, src restoreSource, to *destinatio
 		return err
 	}
 	h := t.Head
+	h.Partial = h.Partial || src.from == "" && writer.IsPartial(fsenv.OS{}, e.dir)
 	end, at := max(h.Last, h.Rev), recordTime(max(h.LastTime, h.Time))
 	if a != nil {
 		end, at, err = a.End()

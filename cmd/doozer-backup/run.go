@@ -38,7 +38,7 @@ type runConfig struct {
 	keep                   journal.Retention
 	mode                   cli.FileMode
 	keepRevs               quantity.Int
-	member, retry          bool
+	member, retry, partial bool
 	// node is the flag -node: the settings file of the doozerd whose journal is written, or "".
 	node string
 	// nodeCert is the certificate file named in the node's settings. If it is "", the node's certificate
@@ -105,6 +105,7 @@ func (cfg *runConfig) addRunFlags(fs *flag.FlagSet) {
 		"report the saved revision to this `path`, below "+reportDir)
 	fs.StringVar(&cfg.node, "node", "", "like -member, with -d, -a and TLS from this doozerd settings `file`")
 	fs.BoolVar(&cfg.retry, "retry", false, "keep trying if the first connection fails, and do not exit")
+	fs.BoolVar(&cfg.partial, "partial", false, savePartialHelp)
 	fs.StringVar(&cfg.childLog, "child", "", "internal: doozerd's log level and `format`")
 }
 
@@ -148,19 +149,7 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	if onlyChecks {
 		return cfg.checkListen()
 	}
-	cfg.preferOpenReads(ctx, e)
 	return cfg.runWriter(ctx, e.errs, log)
-}
-
-// preferOpenReads makes the backup connect without a login if anonymous clients may read more files than
-// the user in the default client file. It then warns that an existing backup may lack files, since a
-// journal does not record which user started it.
-func (cfg *runConfig) preferOpenReads(ctx context.Context, e *env) {
-	chosen := cfg.file.File
-	if cfg.file.PreferOpenReads(ctx, cfg.clientConfig(), cfg.addr); cfg.file.File != chosen {
-		e.warn("warning: open reads show more files than the user of %s may read, so the backup does not log in. "+
-			"If the backup in %s was started as that user, it lacks older files: use a new directory", chosen.Path, cfg.dir)
-	}
 }
 
 // checkListen returns an error if the address of -listen cannot be bound. A port in use is accepted
@@ -230,6 +219,7 @@ func (cfg *runConfig) writerConfig() writer.Config {
 		Listen:        cfg.listen,
 		Report:        cfg.report,
 		Retry:         cfg.retry,
+		Partial:       cfg.partial,
 		Version:       version.Short(),
 		Service:       findServiceManager(),
 		Fstab:         "/etc/fstab",
@@ -272,6 +262,9 @@ func (cfg *runConfig) validate() error {
 		return usageError("run: -child requires -member")
 	case cfg.member && cfg.file != secrets.ClientFile{}:
 		return usageError("run: -member follows one node, so it cannot be combined with -client-file")
+	case !cfg.member && quantity.DoubtSize("", cfg.keep.Bytes) != "": // a node needs its journal in any case
+		return cli.Usagef("run: -keep-size %d would delete all history: add a unit, as in %[1]dGB, "+
+			"or use -keep-revs 1 if that is meant", cfg.keep.Bytes)
 	case cfg.keep.Age < 0 || cfg.keepRevs < 0:
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}

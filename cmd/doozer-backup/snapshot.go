@@ -18,6 +18,12 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
+// The help of the flag -partial, for the verbs that make a copy and for those that check one.
+const (
+	savePartialHelp   = "save what this login may read, even if that is not the whole tree"
+	acceptPartialHelp = "accept a copy that was saved with -partial"
+)
+
 func snapshotVerb() verb {
 	return verb{
 		name: "snapshot", args: "-o SNAP", brief: "save a snapshot of the whole tree",
@@ -29,6 +35,7 @@ bootstraps a new cluster from it.
 
 - -local reads the listed node with the highest revision, and refuses nodes of
   different clusters. The latest acknowledged writes can be missing.
+- Exit status 127: the login may not read all files, and -partial is not given.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var from target
@@ -36,14 +43,17 @@ bootstraps a new cluster from it.
 			from.addFlags(fs)
 			to.addFlags(fs)
 			local := fs.Bool("local", false, "save one node's state, without quorum")
-			return from.withCluster(func(ctx context.Context, e *env, _ []string) error { return e.saveCluster(ctx, &from, &to, *local) })
+			partial := fs.Bool("partial", false, savePartialHelp)
+			return from.withCluster(func(ctx context.Context, e *env, _ []string) error {
+				return e.saveCluster(ctx, &from, &to, *local, *partial)
+			})
 		},
 	}
 }
 
 // saveCluster writes a snapshot of the cluster's current tree. With local, it saves one node's tree, and
-// needs no quorum.
-func (e *env) saveCluster(ctx context.Context, from *target, to *destination, local bool) error {
+// needs no quorum. With partial, it accepts a login that may not read all files.
+func (e *env) saveCluster(ctx context.Context, from *target, to *destination, local, partial bool) error {
 	uri, err := client.ParseURI(from.addr)
 	if err != nil {
 		return usageError("snapshot: -a: " + err.Error())
@@ -52,7 +62,6 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 		return err
 	}
 
-	from.file.PreferOpenReads(ctx, from.clientConfig(), from.addr)
 	var c *client.Client
 	var opts []client.ReadOption
 	if cfg := from.clientConfig(); local {
@@ -81,13 +90,14 @@ func (e *env) saveCluster(ctx context.Context, from *target, to *destination, lo
 	if err != nil {
 		return err
 	}
+	err = writer.CheckSeesAll(ctx, c)
+	if head.Partial = partial && errors.Is(err, writer.ErrPartial); err != nil && !head.Partial {
+		return err
+	}
 	if err := e.saveSnapshot(to, head, e.withProgress("files", -1, writer.FilesAt(ctx, c, rev))); err != nil {
 		return err
 	}
 
-	if warning := writer.WhatIsHidden(ctx, c); warning != "" {
-		e.warn("warning: %s", warning)
-	}
 	e.printMessage("revision %d of cluster %s, %s, by way of %s: %s",
 		rev, cli.PrintableValue(head.Cluster), head.Id, c.Addr(), cli.Plural(int(e.bar.count), "file", "files"))
 	return nil

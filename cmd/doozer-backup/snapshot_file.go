@@ -41,7 +41,7 @@ func (e *env) findInSnapshot(ctx context.Context) (finder, error) {
 	whole := func(yield func(store.File, error) bool) {
 		bar := e.startProgress("reading", total)
 		defer bar.done()
-		readSnapshot(path, bar.journalProgress(ctx))(yield)
+		readSnapshot(path, bar.journalProgress(ctx), func(*journal.Head) {})(yield)
 	}
 	if !info.Mode().IsRegular() {
 		whole = replayFiles(whole)
@@ -75,8 +75,9 @@ func replayFiles(fs files) files {
 	}
 }
 
-// readSnapshot yields the readable files of a snapshot, and its errors.
-func readSnapshot(path string, p journal.Progress) files {
+// readSnapshot yields the readable files of a snapshot, and its errors. It first passes the head to
+// noteHead, unless that is damaged.
+func readSnapshot(path string, p journal.Progress, noteHead func(*journal.Head)) files {
 	return func(yield func(store.File, error) bool) {
 		f, err := os.Open(path)
 		if err != nil {
@@ -86,7 +87,9 @@ func readSnapshot(path string, p journal.Progress) files {
 		defer f.Close()
 
 		s, err := journal.NewSnapshotReader(p.Reader(f), path)
-		if err != nil && hasSalvage(f, path) {
+		if err == nil {
+			noteHead(s.Head)
+		} else if hasSalvage(f, path) {
 			_, err = f.Seek(0, io.SeekStart)
 			s = journal.Salvage(p.Reader(f), path)
 		}

@@ -2,17 +2,20 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
@@ -77,8 +80,8 @@ func TestSnapshotLocal(t *testing.T) {
 	}
 }
 
-// TestCopiesOfUser checks that snapshot and run say that a user with rules sees only a part of the
-// tree.
+// TestCopiesOfUser checks that snapshot and run save a part of the tree only on request, and that
+// verify and status then say so.
 func TestCopiesOfUser(t *testing.T) {
 	secrets, err := access.New("write", "read")
 	assert.Equal(t, nil, err)
@@ -104,18 +107,42 @@ func TestCopiesOfUser(t *testing.T) {
 		variable, secret string
 		part             bool
 	}{
-		{secretenv.ROVariable, "read", false},
+		{secretenv.ROVariable, "read", true},
 		{secretenv.RWVariable, "write", false},
 		{secretenv.UserVariable, "all:" + plain, true},
 		{secretenv.UserVariable, "admin:" + plain, false},
 	} {
 		t.Setenv(c.variable, c.secret)
-		var errs testcluster.Output
-		status := run(t.Context(),
-			[]string{"snapshot", "-a", l.Addr().String(), "-o", filepath.Join(t.TempDir(), "x.snap")}, nil, &errs,
-			&errs)
-		assert.Equal(t, 0, status, errs.String())
-		assert.Equal(t, c.part, strings.Contains(errs.String(), writer.SawPart), c.secret, errs.String())
-		assert.Equal(t, c.secret == "read", strings.Contains(errs.String(), writer.SawNoUsers), c.secret, errs.String())
+		ends := func(ctx context.Context, want int, args ...string) {
+			t.Helper()
+			var errs testcluster.Output
+			assert.Equal(t, want, run(ctx, args, nil, &errs, &errs), c.secret, args, errs.String())
+		}
+		ctx, addr, snap, dir := t.Context(), l.Addr().String(), filepath.Join(t.TempDir(), "x.snap"), t.TempDir()
+		if !c.part {
+			ends(ctx, 0, "snapshot", "-a", addr, "-o", snap)
+			ends(ctx, 0, "verify", snap)
+			continue
+		}
+
+		ends(ctx, 127, "snapshot", "-a", addr, "-o", snap)
+		ends(ctx, 0, "snapshot", "-partial", "-a", addr, "-o", snap)
+		ends(ctx, exitDamage, "verify", snap)
+		ends(ctx, 0, "verify", "-partial", snap)
+
+		ends(ctx, 127, "run", "-a", addr, "-d", dir)
+		running, stop := context.WithCancel(ctx)
+		var backup sync.WaitGroup
+		backup.Go(func() { run(running, []string{"run", "-partial", "-a", addr, "-d", dir}, nil, io.Discard, io.Discard) })
+		for run(ctx, []string{"status", "-partial", "-d", dir}, nil, io.Discard, io.Discard) != 0 {
+			time.Sleep(20 * time.Millisecond)
+		}
+		ends(ctx, exitDamage, "status", "-d", dir)
+		stop()
+		backup.Wait()
+		ends(ctx, exitDamage, "verify", "-d", dir)
+		ends(ctx, 0, "restore", "-d", dir, "-force", "-o", snap)
+		ends(ctx, exitDamage, "verify", snap)
+		ends(ctx, 127, "run", "-a", "doozer:?sk=write&ca="+addr, "-d", dir) // more rights do not bring the older files
 	}
 }

@@ -114,8 +114,8 @@ func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match m
 	return a.SelectAt(rev, journal.Selection{Match: match}, bar.journalProgress(ctx))
 }
 
-// findRev returns the revision that -rev or -at selects, or else the latest revision. It warns if the
-// journal may lack changes up to the requested point.
+// findRev returns the revision that -rev or -at selects, or else the latest revision. It refuses a time
+// in a gap, and warns if the journal may lack its end.
 func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	switch {
 	case e.rev != 0:
@@ -141,7 +141,8 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	for _, err := range a.Records(rev+1, math.MaxInt64) {
 		// The tree may have changed during a gap in the journal that directly follows rev.
 		if gap, ok := err.(*journal.Gap); ok && gap.After == rev {
-			e.warn("using revision %d, the last one before a gap in the journal: %v", rev, gap)
+			return 0, fmt.Errorf("the state of that time is %w, since %v: choose another time, or use -rev %d, "+
+				"the last revision before the gap", journal.ErrMissing, gap, rev)
 		}
 		if _, damaged := err.(*journal.Damage); !damaged {
 			break

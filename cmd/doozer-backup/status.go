@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/proto"
@@ -27,11 +28,13 @@ revision, and the last verification.
 
     $ doozer-backup status -d /var/lib/doozer
 
-- Exit status 65: the backup is not running, is failing, or exceeds -max-lag.
+- Exit status 65: the backup is not running, is failing, exceeds -max-lag, or is
+  partial.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			maxLag := duration(time.Minute)
 			fs.Var(&maxLag, "max-lag", "the `time` that the backup may lag")
+			partial := fs.Bool("partial", false, acceptPartialHelp)
 			return func(_ context.Context, e *env, _ []string) error {
 				h, err := readStatus(e.dir)
 				if err != nil {
@@ -42,6 +45,9 @@ revision, and the last verification.
 				}
 				if trouble := h.FindTrouble(journal.Locked(e.dir), time.Duration(maxLag), time.Now()); trouble != nil {
 					return fmt.Errorf("%w: %w", errUnwell, trouble)
+				}
+				if !*partial && writer.IsPartial(fsenv.OS{}, e.dir) {
+					return fmt.Errorf("%w: %w", errUnwell, partialCopy(e.dir))
 				}
 				return nil
 			}

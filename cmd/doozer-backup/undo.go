@@ -31,7 +31,7 @@ The rules and exit statuses are those of "doozer undo": see
     $ doozer-backup undo -d /var/lib/doozer-backup -at "2026-10-01 14:00" /
     $ doozer-backup undo -from prod.snap /config
 
-- A restricted user's backup lacks the files that the user may not read. undo
+- A backup made with -partial lacks the files that its user may not read. undo
   can mistake such a file for a new one, so check the deletions in the diff.
 - Exit status 65: the snapshot is damaged, and nothing was written.
 `,

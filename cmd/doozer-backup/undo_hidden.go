@@ -16,7 +16,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A restricted user's backup lacks the files that the user may not read, and does not record that. The
+// A restricted user's backup lacks the files that the user may not read, and does not record which. The
 // code here detects such hidden files, so that undo does not mistake them for new files and delete them.
 
 // runningCluster is what checkSaved has to know about the cluster that undo changes.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 
@@ -26,24 +27,36 @@ journal it also checks each snapshot against the previous one and its changes.
 
 - A "note" is harmless: the changes are a recorded gap, are in another file, or
   may still be written.
-- Exit status 65: damage was found. A running backup then repairs its newest
-  tree.
+- Exit status 65: damage was found, or the copy is partial. A running backup
+  repairs damage in its newest tree.
 `,
-		run: func(ctx context.Context, e *env, args []string) error {
-			args = e.moveSnapshotToArgs(args)
-			if e.dir == "" {
-				return verifySnapshots(ctx, e, args)
+		setup: func(fs *flag.FlagSet) action {
+			var t findings
+			fs.BoolVar(&t.acceptsPartial, "partial", false, acceptPartialHelp)
+			return func(ctx context.Context, e *env, args []string) error {
+				args = e.moveSnapshotToArgs(args)
+				if e.dir == "" {
+					return t.verifySnapshots(ctx, e, args)
+				}
+				if err := noArgs(args); err != nil {
+					return err
+				}
+				return t.verifyJournal(ctx, e)
 			}
-			if err := noArgs(args); err != nil {
-				return err
-			}
-			return verifyJournal(ctx, e)
 		},
 	}
 }
 
+// partialCopy returns the error for a snapshot or a backup that was saved without all permissions.
+func partialCopy(path string) error {
+	return fmt.Errorf("%s is partial: it lacks the files that its login could not read (-partial accepts that)", path)
+}
+
 // findings counts the damage (harms) and the harmless irregularities (notes) that verify has found.
-type findings struct{ harms, notes int }
+type findings struct {
+	harms, notes   int
+	acceptsPartial bool // a partial copy is a note
+}
 
 func (t *findings) printFinding(e *env, err error, harmless bool) {
 	word := "damage"
@@ -67,7 +80,7 @@ func (t *findings) printTotals(e *env, what string) error {
 	return nil
 }
 
-func verifyJournal(ctx context.Context, e *env) error {
+func (t *findings) verifyJournal(ctx context.Context, e *env) error {
 	a, err := e.openArchive()
 	if err != nil {
 		return err
@@ -75,7 +88,6 @@ func verifyJournal(ctx context.Context, e *env) error {
 
 	bar := e.startProgress("verifying", a.Bytes())
 	defer bar.done()
-	var t findings
 	for f, err := range a.Verify(bar.journalProgress(ctx)) {
 		if err != nil {
 			return err
@@ -89,6 +101,9 @@ func verifyJournal(ctx context.Context, e *env) error {
 		// write permission, the writer's next regular check finds the damage.
 		_ = writer.RequestScrub(fsenv.OS{}, e.dir)
 	}
+	if writer.IsPartial(fsenv.OS{}, e.dir) {
+		t.printFinding(e, partialCopy(e.dir), t.acceptsPartial)
+	}
 
 	var whose string
 	switch id, err := journal.ReadID(e.dir); {
@@ -101,7 +116,7 @@ func verifyJournal(ctx context.Context, e *env) error {
 		cli.Plural(len(a.Snapshots), "snapshot", "snapshots"), a.Bytes()))
 }
 
-func verifySnapshots(ctx context.Context, e *env, paths []string) error {
+func (t *findings) verifySnapshots(ctx context.Context, e *env, paths []string) error {
 	if len(paths) == 0 {
 		return usageError("which journal (-d DIR), or which snapshots?")
 	}
@@ -119,13 +134,17 @@ func verifySnapshots(ctx context.Context, e *env, paths []string) error {
 
 	bar := e.startProgress("verifying", size)
 	defer bar.done()
-	var t findings
 	// others collects the errors for files that are not Doozer snapshots, such as tar archives. They do
 	// not count as damage.
 	var others error
 	n := 0
 	for _, path := range paths {
-		for _, err := range readSnapshot(path, bar.journalProgress(ctx)) {
+		noteHead := func(h *journal.Head) {
+			if h.Partial {
+				t.printFinding(e, partialCopy(path), t.acceptsPartial)
+			}
+		}
+		for _, err := range readSnapshot(path, bar.journalProgress(ctx), noteHead) {
 			switch {
 			case err == nil:
 				n++

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,15 @@ func (b *backup) followUntilOutvoted(ctx context.Context) error {
 	defer b.closeClient()
 	defer running.Wait()
 	defer cancel()
+	if err := b.checkComplete(ctx, false); err != nil {
+		return err
+	}
 
+	hidden := make(chan error, 1)
+	running.Go(func() {
+		hidden <- b.awaitHiddenFiles(ctx)
+		cancel()
+	})
 	running.Go(func() {
 		b.awaitOutvoted(ctx)
 		cancel()
@@ -104,11 +113,9 @@ func (b *backup) followUntilOutvoted(ctx context.Context) error {
 	}
 
 	b.log.Info("follows", "node", b.c.Addr(), "dir", b.dir, "after", b.j.Rev())
-	warning := WhatIsHidden(ctx, b.c)
-	if warning != "" {
-		b.log.Warn(warning)
-	}
-	return b.tailer.run(ctx)
+	err := b.tailer.run(ctx)
+	cancel()
+	return cmp.Or(<-hidden, err)
 }
 
 func (b *backup) closeClient() {

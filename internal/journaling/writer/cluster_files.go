@@ -8,9 +8,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
-	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/journal"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -86,24 +84,3 @@ func FilesUntil(ctx context.Context, files iter.Seq2[store.File, error]) iter.Se
 		}
 	}
 }
-
-// WhatIsHidden returns a warning if a copy of the tree by this client lacks files, or else "". A
-// user with rules may not list the sessions, and the secret for reads does not show the users.
-func WhatIsHidden(ctx context.Context, c *client.Client) string {
-	switch has, _ := own.Rights(ctx, c); has { // An error is ignored here, since reading the tree will fail with it too.
-	case proto.RightsRules:
-		return SawPart
-	case proto.RightsReader:
-		return SawNoUsers
-	}
-	return ""
-}
-
-// These warnings say that a snapshot or backup has only a part of the tree. An existing backup receives
-// only changes, so it never gets the files that were hidden when it began.
-const (
-	SawPart    = "this user may read only a part of the tree, and nothing else is saved: " + howToSaveAll
-	SawNoUsers = "users and groups are hidden from readers, so a restore would have none: " + howToSaveAll
-
-	howToSaveAll = "to save everything, use DOOZER_RWSECRET or an administrator, and for a backup a new directory"
-)

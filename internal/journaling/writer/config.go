@@ -40,6 +40,7 @@ type Config struct {
 	Listen  string // the address at which to serve /metrics and /status; "": none
 	Report  string // the file of the tree to which a backup writes its revision; "": none
 	Retry   bool   // a backup also tries again if its first connection fails
+	Partial bool   // a backup may lack the files that its client may not read
 	Version string // the program's version, for the status
 	Log     *slog.Logger
 	Service ServiceManager // nil: no service manager has started the program

@@ -24,8 +24,9 @@ type transferPlan struct {
 
 // serveTransferPlan serves the plan of "doozer cp -f" or "doozer mv -f". It writes nothing.
 func (rq *request) serveTransferPlan() error {
-	q := rq.parseQuery("from", "to", "move")
+	q := rq.parseQuery("from", "to", "move", "expose")
 	t := &undo.Transfer{From: q.values.Get("from"), To: q.values.Get("to"), Move: q.flag("move"), Overwrite: true}
+	t.Expose = q.flag("expose")
 	if err := cmp.Or(q.err, store.CheckPath(t.From), rq.syncUnless(false)); err != nil {
 		return err
 	}
@@ -65,6 +66,9 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 			return nil, errRules
 		}
 	}
+	if err := rq.checkExposure(t, p.Changes); err != nil {
+		return nil, err
+	}
 
 	limits := undo.Limits()
 	parts := undo.Split(t.Mark().Kind, p.Changes, limits)
@@ -84,4 +88,18 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 		Rev: now.Applied(), To: t.To, Sessions: newSomePaths(p.Sessions), Expiring: newSomePaths(p.Expiring()),
 		MayHide: rev == store.Dir && !rq.who.User().ListsAll(t.From), plannedTxn: txn,
 	}, err
+}
+
+// checkExposure returns an error if a transfer would let a user read a file that one of its rules denies.
+// Only an administrator learns the user and the rule.
+func (rq *request) checkExposure(t *undo.Transfer, changes []undo.Change) error {
+	found := rights.FindExposure(rq.users.All(), t.From, t.Pairs(changes))
+	if found == nil || t.Expose {
+		return nil
+	}
+	text := found.Error()
+	if !rq.who.User().IsAdmin() {
+		text = "a user could read " + found.To + ", although a rule forbids " + found.From
+	}
+	return newError(http.StatusConflict, proto.Response_REV_MISMATCH, text)
 }

@@ -56,6 +56,26 @@ func TestTransferPlan(t *testing.T) {
 	}
 }
 
+// A plan takes a file out of another user's denial only on request.
+func TestTransferPlanKeepsDenials(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/d/keys/tls", "private")
+	w.set("/ctl/user/job", "read /d/**\nnone /d/keys")
+	n := newGuardedNode(t, w.Store)
+	n.setRules("write /**")
+
+	for query, status := range map[string]int{
+		"to=/d/open":                 http.StatusConflict,
+		"to=/d/open&move=1":          http.StatusConflict,
+		"to=/d/open&move=1&expose=1": http.StatusOK,
+		"to=/vault&move=1":           http.StatusOK,
+	} {
+		got := n.ask(userPassword, "GET", "/v1/transfer-plan?from=/d/keys&"+query, "")
+		assert.Equal(t, status, got.status, query, got.body)
+		assert.T(t, !strings.Contains(got.body, "job"), query, got.body)
+	}
+}
+
 // No plan precedes the deletion of a directory, so the page has the tag itself.
 func TestPageHasTheTagOfDeldir(t *testing.T) {
 	script, err := os.ReadFile("static/directory.js")

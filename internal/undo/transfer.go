@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"path"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ type Transfer struct {
 	To        string // the target as typed; Plan replaces it by the result of TargetOf
 	Move      bool
 	Overwrite bool // replace target files that have other values
+	Expose    bool // the caller accepts a rights.Exposure
 }
 
 // The reasons to refuse a Transfer, besides the errors of package store, *AmbiguousError and
@@ -157,6 +159,17 @@ func (t *Transfer) planMerge(from, to Tree) (p Plan, err error) {
 		}
 	}
 	return p, nil
+}
+
+// Pairs yields the old and the new path of each of a plan's changes. Call Plan first.
+func (t *Transfer) Pairs(changes []Change) iter.Seq2[string, string] {
+	return func(yield func(from, to string) bool) {
+		for _, c := range changes {
+			if !yield(Rebase(c.Path, t.To, t.From), c.Path) {
+				return
+			}
+		}
+	}
 }
 
 // Mark returns the mark for the transfer's writes. Call Plan first.

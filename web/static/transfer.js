@@ -58,13 +58,16 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
     buttons.replaceChildren(cancel, button("Preview", () => form.requestSubmit(), "primary"));
   }
 
-  /** @param {AbortSignal} signal */
-  async function showPlan(signal) {
+  /**
+   * @param {AbortSignal} signal
+   * @param {boolean} expose whether the user accepts that others can then read files which their rules deny
+   */
+  async function showPlan(signal, expose) {
     const typed = field.value.trim().normalize("NFC");
     const target = typed.startsWith("/") ? typed : dir + typed;
     checkPath(target.replace(/([^/])\/$/, "$1")); // a final slash means "into this directory"
     /** @type {Plan} */
-    const plan = await getJSON("transfer-plan", { from, to: target, move: Number(verb !== "Copy") }, signal);
+    const plan = await getJSON("transfer-plan", { from, to: target, move: Number(verb !== "Copy"), expose: Number(expose) }, signal);
     const writes = plan.files.flatMap((steps) => steps.find(({ op }) => op === "set") ?? []);
     const replaced = writes.filter(({ rev }) => rev > 0);
     const list = await listWrites(plan, [...replaced, ...writes.filter(({ rev }) => !rev)], signal);
@@ -81,15 +84,30 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
     buttons.replaceChildren(cancel, replaced.length > 0 ? button(`${action}, and replace ${replaced.length}`, agree, "danger") : button(action, agree, "primary"));
   }
 
-  dropPlan();
-  field.addEventListener("input", dropPlan);
-  form.addEventListener("submit", (/** @type {Event} */ e) => {
-    e.preventDefault();
+  /** @param {any} err why the node has made no plan */
+  function showRefusal(err) {
+    const exposes = err.error === "REV_MISMATCH";
+    const text = exposes ? `This would expose a forbidden file: ${err.detail}. Deny the new path first.` : explain(err);
+    preview.replaceChildren(element("p", "notice", text));
+    if (!exposes) return;
+    const accept = () => askForPlan(true);
+    buttons.replaceChildren(cancel, button("Expose the files, and preview", accept, "danger"));
+  }
+
+  /** @param {boolean} expose */
+  function askForPlan(expose) {
     field.focus();
     dropPlan();
     planning = new AbortController();
     const { signal } = planning;
-    showPlan(signal).catch((err) => signal.aborted || preview.replaceChildren(element("p", "notice", explain(err))));
+    showPlan(signal, expose).catch((err) => signal.aborted || showRefusal(err));
+  }
+
+  dropPlan();
+  field.addEventListener("input", dropPlan);
+  form.addEventListener("submit", (/** @type {Event} */ e) => {
+    e.preventDefault();
+    askForPlan(false);
   });
   return new Promise((resolve) => {
     dialog.addEventListener("close", () => {

@@ -7,11 +7,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/rights"
-	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/proto"
 )
 
 // Move moves a file or a directory, and returns a revision that has all its writes, or 0 for a dry
@@ -71,6 +67,8 @@ func (cmd *Command) checkMove(ctx context.Context, t *undo.Transfer, p *undo.Pla
 		return err
 	} else if denied != "" {
 		refusal = deniedError(denied)
+	} else if !t.Expose {
+		refusal = cmd.CheckExposure(ctx, t.From, t.Pairs(p.Changes))
 	}
 	if isDryRun {
 		cmd.ReportFailure(refusal)
@@ -101,8 +99,13 @@ func (cmd *Command) reportSettingsAt(ctx context.Context, path string) {
 			}
 		}
 	}
-	if has, _ := own.Rights(ctx, cmd.Client); has == proto.RightsAdmin {
-		rules = cmd.findRulesAt(ctx, path)
+	users, _ := readUsers(ctx, cmd.Client)
+	for _, u := range users {
+		for _, rule := range u.Rules {
+			if undo.Contains(path, undo.PathOf(rule.Glob.String())) {
+				rules = append(rules, fmt.Sprintf("%s %q", u.Name, rule))
+			}
+		}
 	}
 
 	if len(quotas) > 0 {
@@ -111,25 +114,6 @@ func (cmd *Command) reportSettingsAt(ctx context.Context, path string) {
 	if len(rules) > 0 {
 		cmd.report("these rules of users stay at the old path: %s", listText(rules, maxListed))
 	}
-}
-
-// findRulesAt returns the rules that match only files at or below a path, each after its user's name.
-func (cmd *Command) findRulesAt(ctx context.Context, path string) (found []string) {
-	for f, err := range cmd.Client.Walk(ctx, ctl.Users+"/**") {
-		if err != nil {
-			break
-		}
-		u, err := rights.Parse(f.Path[len(ctl.Users)+1:], f.Value)
-		if err != nil {
-			continue
-		}
-		for _, rule := range u.Rules {
-			if undo.Contains(path, undo.PathOf(rule.Glob.String())) {
-				found = append(found, fmt.Sprintf("%s %q", u.Name, rule))
-			}
-		}
-	}
-	return found
 }
 
 // checkMoved returns an error if the source of a move still has files at revision rev, apart from the

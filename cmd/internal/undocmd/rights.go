@@ -3,10 +3,13 @@ package undocmd
 import (
 	"context"
 	"errors"
+	"iter"
+	"path"
 	"slices"
 	"sync"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
@@ -122,4 +125,35 @@ func (cmd *Command) ReportDenied(ctx context.Context, paths []string) error {
 
 func deniedError(path string) error {
 	return refusalf(client.ErrPermission, "this user may not write %s", path)
+}
+
+// CheckExposure returns an error if a copy or a move would let a user read a file that one of its rules
+// forbids: see rights.FindExposure. Only an administrator can see the rules, and so get that error.
+func (cmd *Command) CheckExposure(ctx context.Context, root string, files iter.Seq2[string, string]) error {
+	users, err := readUsers(ctx, cmd.Client)
+	if found := rights.FindExposure(users, root, files); found != nil {
+		return refusalf(client.ErrRevMismatch, "%v: first deny the new path too, or add -expose if that is meant", found)
+	}
+	return err
+}
+
+// readUsers returns the valid users and groups, or none if the client may not read them. The users have
+// the rules of their groups.
+func readUsers(ctx context.Context, c *client.Client) (users []*rights.User, err error) {
+	if has, err := own.Rights(ctx, c); err != nil || has != proto.RightsAdmin {
+		return nil, err
+	}
+	byName := make(map[string]*rights.User)
+	for f, err := range c.Walk(ctx, rights.FilePath("*")) {
+		if err != nil {
+			return nil, err
+		}
+		if u, err := rights.Parse(path.Base(f.Path), f.Value); err == nil {
+			users, byName[u.Name] = append(users, u), u
+		}
+	}
+	for _, u := range users {
+		u.JoinGroups(func(group string) *rights.User { return byName[group] })
+	}
+	return users, nil
 }

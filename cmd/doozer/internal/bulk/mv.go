@@ -32,25 +32,27 @@ var MvVerb = subcmd.Verb{
 - Session files, and files that you cannot see, stay. A TTL starts again.
 - Quotas and the rules of users stay at the old path. mv names those that you
   may see.
-- Exit status 5: a target has another value, or a file has changed meanwhile.
-  22: no such path.
+- Exit status 5: a target has another value, a file has changed meanwhile, or a
+  user could read a file that its rules deny. 22: no such path.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		isDryRun := flags.Bool("dry-run", false, "print the whole diff, and write nothing")
+		expose := flags.Bool("expose", false, "move files even if a user could then read one that its rules deny")
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return moveFiles(ctx, inv, args, *isDryRun)
+			return moveFiles(ctx, inv, args, *isDryRun, *expose)
 		}
 	},
 	Complete: completeTransfer,
 }
 
-func moveFiles(ctx context.Context, inv *subcmd.Invocation, args []string, isDryRun bool) error {
+func moveFiles(ctx context.Context, inv *subcmd.Invocation, args []string, isDryRun, expose bool) error {
 	from, err := subcmd.DirToChange(args[0], !isDryRun)
 	if err := cmp.Or(err, checkBothPaths(from, args[1])); err != nil {
 		return err
 	}
 	move := func(cmd *undocmd.Command) (int64, error) {
-		rev, err := cmd.Move(ctx, &undo.Transfer{From: from, To: args[1], Move: true, Overwrite: inv.Force}, isDryRun)
+		t := &undo.Transfer{From: from, To: args[1], Move: true, Overwrite: inv.Force, Expose: expose}
+		rev, err := cmd.Move(ctx, t, isDryRun)
 		return rev, explainTransfer(err)
 	}
 	if isDryRun {

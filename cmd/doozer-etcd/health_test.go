@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/fakenode"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
@@ -116,26 +116,22 @@ func TestHealthAfterLoss(t *testing.T) {
 
 func TestCorruptionFailsOnlyAtOddNode(t *testing.T) {
 	t.Parallel()
-	var odd atomic.Value
-	odd.Store("")
-	st, err := store.New(store.Config{})
-	assert.Equal(t, nil, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	assert.Equal(t, nil, err)
-	_, end, err := fakenode.ServeAt(l, tcp.Config{Store: st, Status: func(context.Context) (*proto.Status, error) {
-		trees := proto.TreeStatus{Odd: []proto.NodeName{{ID: odd.Load().(string)}}, Disputed: []proto.NodeName{{ID: "A"}}}
-		return &proto.Status{ID: "A", Trees: trees}, nil
-	}})
-	assert.Equal(t, nil, err)
-	defer end()
-	c, err := client.Dial(patientContext(t), l.Addr().String())
-	assert.Equal(t, nil, err)
-	defer c.Close()
-
-	s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyspace.Store{Client: c}}, http.NewServeMux()
-	s.addHealth(mux)
 	for id, want := range map[string]int{"A": http.StatusServiceUnavailable, "B": http.StatusOK} {
-		odd.Store(id)
+		st, err := store.New(store.Config{})
+		assert.Equal(t, nil, err)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		assert.Equal(t, nil, err)
+		trees := proto.TreeStatus{Odd: []proto.NodeName{{ID: id}}, Disputed: []proto.NodeName{{ID: "A"}}}
+		node := &apitest.Node{OwnStatus: &proto.Status{ID: "A", Trees: trees}}
+		_, end, err := fakenode.ServeAt(l, tcp.Config{Store: st, Node: node})
+		assert.Equal(t, nil, err)
+		t.Cleanup(end)
+		c, err := client.Dial(patientContext(t), l.Addr().String())
+		assert.Equal(t, nil, err)
+		t.Cleanup(func() { c.Close() })
+
+		s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyspace.Store{Client: c}}, http.NewServeMux()
+		s.addHealth(mux)
 		answer := httptest.NewRecorder()
 		mux.ServeHTTP(answer, httptest.NewRequest("GET", "/readyz/data_corruption", nil))
 		assert.Equal(t, want, answer.Code, id)

@@ -11,8 +11,10 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
+	"github.com/ha/doozer/internal/rights/own"
 )
 
 // clusterServer implements etcd's Cluster service. It lists the addresses of gateways, not of nodes,
@@ -63,9 +65,10 @@ func (s *maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*p
 		return nil, err
 	}
 
+	header := v.Header(v.Is.Changed)
 	answer := &pb.StatusResponse{
-		Header: s.Header(v.Is.Changed), Version: version.Version, StorageVersion: version.APIVersion + ".0",
-		Leader: keyspace.MemberID, RaftTerm: 1, RaftIndex: uint64(v.Is.Rev), RaftAppliedIndex: uint64(v.Is.Rev),
+		Header: header, Version: version.Version, StorageVersion: version.APIVersion + ".0",
+		Leader: keyspace.MemberID, RaftTerm: header.RaftTerm, RaftIndex: uint64(v.Is.Rev), RaftAppliedIndex: uint64(v.Is.Rev),
 		DbSize: node.Bytes, DbSizeInUse: node.Bytes, DbSizeQuota: node.MaxBytes, DowngradeInfo: new(pb.DowngradeInfo),
 	}
 	if node.MaxBytes < 0 {
@@ -94,10 +97,23 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 	return &pb.DefragmentResponse{Header: header}, err
 }
 
+// wholeView returns a view for a call that covers all keys. It refuses a user from whom keys can be
+// hidden, since the result would look complete.
+func (s *maintenanceServer) wholeView(ctx context.Context) (*keyspace.View, error) {
+	mayRead, err := own.MayReadAll(ctx, s.Client, string(s.Dir), client.Local())
+	if err != nil {
+		return nil, err
+	}
+	if !mayRead {
+		return nil, rpctypes.ErrGRPCPermissionDenied
+	}
+	return s.majority.bestView(ctx, s.Store)
+}
+
 // HashKV returns a hash of all keys as of a revision. All gateways compute the same hash, but it differs
 // from etcd's hash of the same keys.
 func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	v, err := s.majority.bestView(ctx, s.Store)
+	v, err := s.wholeView(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +126,7 @@ func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*p
 	if err != nil {
 		return nil, err
 	}
+	header := v.Header(now.Changed)
 	if q.Revision > 0 {
 		if v, err = v.Past(q.Revision); err != nil {
 			return nil, err
@@ -131,7 +148,7 @@ func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*p
 		h.Write(content)
 	}
 	return &pb.HashKVResponse{
-		Header:          s.Header(now.Changed),
+		Header:          header,
 		Hash:            h.Sum32(),
 		CompactRevision: compacted,
 		HashRevision:    cmp.Or(q.Revision, now.Changed),
@@ -141,7 +158,7 @@ func (s *maintenanceServer) HashKV(ctx context.Context, q *pb.HashKVRequest) (*p
 // Snapshot sends the keys and leases as a database of etcd, which "etcdctl snapshot restore"
 // accepts. It has the latest change of each key, and no history.
 func (s *maintenanceServer) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
-	v, err := s.majority.bestView(stream.Context(), s.Store)
+	v, err := s.wholeView(stream.Context())
 	if err != nil {
 		return err
 	}

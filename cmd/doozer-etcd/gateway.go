@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,6 +84,19 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 		}
 	}
 	return mux, nil
+}
+
+// Marshal implements runtime.Marshaler. It adds a term of 0 to the header, which the JSON of Protocol
+// Buffers omits. That term marks a stale answer, and Patroni checks only a term that is present.
+func (m limitedJSON) Marshal(answer any) ([]byte, error) {
+	text, err := m.JSONPb.Marshal(answer)
+	const start = `"header":{`
+	before, rest, found := bytes.Cut(text, []byte(start))
+	if header, _, _ := bytes.Cut(rest, []byte("}")); !found || !bytes.Contains(header, []byte(`"member_id"`)) ||
+		bytes.Contains(header, []byte(`"raft_term"`)) {
+		return text, err
+	}
+	return slices.Concat(before, []byte(start+`"raft_term":"0",`), rest), nil
 }
 
 // jsonError is the body of the JSON API's response to a failed call.

@@ -37,11 +37,14 @@ var errNoLeader = rpctypes.ErrGRPCNoLeader
 func newMajority(ctx context.Context, c *client.Client, times *keyspace.Timeline) *majority {
 	m := new(majority)
 	m.begin()
+	times.NoteQuorum(time.Now()) // the gateway has just opened its keys
 	go m.follow(ctx, func(ctx context.Context) error {
 		asked := time.Now()
 		rev, err := c.Rev(ctx, client.Probe())
 		if err == nil {
 			times.Note(rev, asked, time.Now())
+		} else if errors.Is(err, client.ErrPermission) {
+			times.NoteQuorum(time.Now())
 		}
 		return err
 	})
@@ -95,7 +98,7 @@ func (m *majority) bestView(ctx context.Context, keys *keyspace.Store) (*keyspac
 			return v, nil
 		}
 	}
-	v := keys.Latest(ctx, client.Local())
+	v := keys.Local(ctx)
 	_, err := v.State()
 	v.Opts = append(v.Opts, client.Local())
 	return v, err
@@ -105,7 +108,7 @@ func (m *majority) bestView(ctx context.Context, keys *keyspace.Store) (*keyspac
 // quorum, it uses the latest change that the connected node knows.
 func (m *majority) bestHeader(ctx context.Context, keys *keyspace.Store) (*pb.ResponseHeader, error) {
 	v, err := m.bestView(ctx, keys)
-	return keys.Header(v.Is.Changed), err
+	return v.Header(v.Is.Changed), err
 }
 
 // isRequired reports whether a call has etcd's "require leader" option, which here requires a quorum.

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -89,6 +92,19 @@ func TestMaintenanceWithoutMajority(t *testing.T) {
 	is, err := c.Status(ctx, addr)
 	assert.T(t, err == nil && is.StorageVersion != "" && is.DbSizeQuota > is.DbSize, is, err)
 
+	// Patroni reads by JSON, and leaves an endpoint whose term is lower than one that it has seen.
+	termOfRead := func() string {
+		request := strings.NewReader(`{"key":"L2E=","serializable":true}`)
+		resp, err := http.Post("http://"+addr+"/v3/kv/range", "application/json", request)
+		assert.Equal(t, nil, err)
+		defer resp.Body.Close()
+		var answer struct{ Header map[string]string }
+		assert.Equal(t, nil, json.NewDecoder(resp.Body).Decode(&answer))
+		return answer.Header["raft_term"]
+	}
+	assert.Equal(t, uint64(1), put.Header.RaftTerm)
+	poll.Limit(patience).Until(t, "a read has the term of the write", func() bool { return termOfRead() == "1" })
+
 	nodes[1].Kill()
 	nodes[2].Kill()
 	poll.Limit(patience).Until(t, "there is no leader", func() bool {
@@ -98,6 +114,7 @@ func TestMaintenanceWithoutMajority(t *testing.T) {
 	})
 	assert.Equal(t, []string{"etcdserver: no leader"}, is.Errors)
 	assert.Equal(t, put.Header.Revision, is.Header.Revision)
+	assert.Equal(t, []any{"0", uint64(0)}, []any{termOfRead(), is.RaftTerm})
 	list, err := c.MemberList(ctx, clientv3.WithSerializable())
 	assert.T(t, err == nil && len(list.Members[0].PeerURLs) == 1, list, err)
 	_, err = c.HashKV(ctx, addr, 0)

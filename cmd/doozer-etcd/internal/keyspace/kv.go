@@ -24,20 +24,21 @@ func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResp
 	if err := checkRange(q); err != nil {
 		return nil, err
 	}
-	answer, err := (&evaluation{before: s.Latest(ctx, readOptionsOf(q)...)}).doRange(q)
+	v := s.viewFor(ctx, q)
+	answer, err := (&evaluation{before: v}).doRange(q)
 	if err != nil {
 		return nil, err
 	}
-	answer.Header = s.Header(answer.Header.Revision)
+	answer.Header = v.Header(answer.Header.Revision)
 	return answer, nil
 }
 
-// readOptionsOf returns the options for the first read of a request.
-func readOptionsOf(q *pb.RangeRequest) []client.ReadOption {
+// viewFor returns the view from which a request reads.
+func (s *kvServer) viewFor(ctx context.Context, q *pb.RangeRequest) *View {
 	if q.Serializable {
-		return []client.ReadOption{client.Local()}
+		return s.Local(ctx)
 	}
-	return nil
+	return s.Latest(ctx)
 }
 
 func (s *kvServer) Put(ctx context.Context, q *pb.PutRequest) (*pb.PutResponse, error) {

@@ -44,7 +44,7 @@ func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err erro
 		return err
 	}
 
-	latest := s.Latest(stream.Context(), readOptionsOf(q)...)
+	latest := s.viewFor(stream.Context(), q)
 	from := latest
 	if q.Revision > 0 {
 		if from, err = latest.Past(q.Revision); err != nil {
@@ -58,7 +58,7 @@ func (s *kvServer) RangeStream(q *pb.RangeRequest, stream rangeStream) (err erro
 	if err != nil {
 		return err
 	}
-	last.Header = s.Header(cmp.Or(latest.Is.Changed, latest.Is.Rev))
+	last.Header = latest.Header(cmp.Or(latest.Is.Changed, latest.Is.Rev))
 	return sendInParts(stream, last)
 }
 

@@ -51,7 +51,9 @@ type Services struct {
 // NewServices returns the services for a user.
 func (s *Shared) NewServices(u User) Services {
 	all := s.gateway
-	keys := &Store{Client: u.Client, Dir: all.Dir, cluster: all.cluster, imports: all.imports, hasRules: u.HasRules}
+	keys := &Store{
+		Client: u.Client, Dir: all.Dir, cluster: all.cluster, times: s.cfg.Times, imports: all.imports, hasRules: u.HasRules,
+	}
 	kv := &kvServer{Store: keys, maxOps: cmp.Or(s.cfg.MaxOps, MaxOps)}
 	leases := &LeaseServer{Store: keys, times: s.cfg.Times}
 	if u.Name != "" {

@@ -80,6 +80,22 @@ func (t *Timeline) Note(rev int64, asked, answered time.Time) {
 	t.marks = append(t.marks, mark{rev, answered, asked})
 }
 
+// NoteQuorum records that the cluster has answered at a time, without a revision.
+func (t *Timeline) NoteQuorum(answered time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.outages, t.answered = t.outagesUntil(answered), answered
+}
+
+// isStale reports whether a node's copy at a revision may lack changes that are older than MajorityLost:
+// the cluster has not answered for that long, or had a later revision that long ago.
+func (t *Timeline) isStale(rev int64, now time.Time) bool {
+	missedFor, _ := t.Bounds(rev+1, now)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(missedFor, now.Sub(t.answered)) > MajorityLost
+}
+
 // Bounds returns the least and the greatest age that a change at a revision can have now.
 func (t *Timeline) Bounds(rev int64, now time.Time) (least, most time.Duration) {
 	t.mu.Lock()

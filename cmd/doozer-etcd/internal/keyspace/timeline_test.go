@@ -64,3 +64,27 @@ func TestTimeLeftAfterOutage(t *testing.T) {
 		assert.Equal(t, want*time.Hour, s.timeLeft(&session, new(client.File), lifetime*time.Hour).Round(time.Hour))
 	}
 }
+
+func TestStaleCopy(t *testing.T) {
+	var times Timeline
+	start := time.Now()
+	at := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
+	for second := range 10 {
+		times.Note(int64(100+second), at(second), at(second))
+	}
+	for _, c := range []struct {
+		rev     int64
+		second  int
+		isStale bool
+	}{
+		{109, 10, false},
+		{200, 12, false},
+		{107, 10, false},
+		{105, 10, true}, // the gateway has a quorum, but a user's connection is at a node without one
+		{109, 13, true},
+	} {
+		if times.isStale(c.rev, at(c.second)) != c.isStale {
+			t.Errorf("%+v", c)
+		}
+	}
+}

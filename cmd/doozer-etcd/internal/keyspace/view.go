@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -24,6 +25,7 @@ type Store struct {
 	Client  *client.Client
 	Dir     Dir
 	cluster *clusterID // nil until Open
+	times   *Timeline  // set in the Stores of Services
 	// imports mirrors the file that exists while an import is in progress. It is nil in the importer's
 	// own Store.
 	imports *client.Mirror
@@ -156,9 +158,18 @@ func (s *Store) isImporting() bool { return s.imports != nil && s.imports.View()
 // that clients can switch between them.
 const MemberID = 1
 
+// Doozer has no Raft terms. But Patroni takes a term below the highest that it has seen as the sign of a
+// stale member, and asks another endpoint. So an answer that may be stale has a lower term than all others.
+// currentTerm must be the same in all releases: Patroni would refuse gateways with a lower one until it
+// restarts. etcd's Go client and Kubernetes ignore the term, and etcdctl only prints it.
+const (
+	currentTerm = 1
+	staleTerm   = 0
+)
+
 // Header returns the header of an answer.
 func (s *Store) Header(rev int64) *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: s.cluster.get(), MemberId: MemberID, RaftTerm: 1, Revision: rev}
+	return &pb.ResponseHeader{ClusterId: s.cluster.get(), MemberId: MemberID, RaftTerm: currentTerm, Revision: rev}
 }
 
 // View reads the keys at one fixed revision. If the revision is not set yet, the first read pins the
@@ -169,6 +180,8 @@ type View struct {
 	Is   client.State        // the view's revision; Is.Rev is 0 until it is pinned
 	Opts []client.ReadOption // the options for the next read
 
+	isLocal bool // the view shows one node's copy, which no quorum has confirmed
+
 	// empty is set for a view of the revision NoChange, which has no keys. Clients get that revision from
 	// a store that never had a key, but it does not exist in the nodes' history.
 	empty bool
@@ -176,10 +189,22 @@ type View struct {
 	ahead map[client.Read]*client.ReadResult // the results of readAhead
 }
 
-// Latest returns a view of the latest revision. With the option client.Local, it may lack the
-// latest writes.
-func (s *Store) Latest(ctx context.Context, opts ...client.ReadOption) *View {
-	return &View{Store: s, ctx: ctx, Opts: opts}
+// Latest returns a view of the latest revision.
+func (s *Store) Latest(ctx context.Context) *View { return &View{Store: s, ctx: ctx} }
+
+// Local returns a view of the connected node's copy, which needs no quorum, and may lack the latest
+// writes.
+func (s *Store) Local(ctx context.Context) *View {
+	return &View{Store: s, ctx: ctx, Opts: []client.ReadOption{client.Local()}, isLocal: true}
+}
+
+// Header returns the header of an answer that was read from this view.
+func (v *View) Header(rev int64) *pb.ResponseHeader {
+	header := v.Store.Header(rev)
+	if v.isLocal && v.times.isStale(v.Is.Rev, time.Now()) {
+		header.RaftTerm = staleTerm
+	}
+	return header
 }
 
 // asOf returns a view of a revision.

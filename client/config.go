@@ -221,7 +221,8 @@ func (cfg Config) WithEnv(getenv func(key string) string) Config {
 // DialEnv connects to the cluster that the environment names, as the command-line tools do: by the
 // client file in DOOZER_CLIENT_FILE, or the address in DOOZER_URI. If neither is set, it uses the
 // client file ~/.doozer-client, or /etc/doozer/client, or else the address 127.0.0.1:8046.
-// [Config.WithEnv] lists the other variables.
+// It returns an error if the two variables name different clusters, or if one of them looks misspelt:
+// see doc/clients.md#which-cluster. [Config.WithEnv] lists the other variables.
 func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx) }
 
 // DialEnv is like the function [DialEnv], with a configuration.
@@ -239,7 +240,8 @@ func (cfg Config) FromEnv() (_ Config, uri string, err error) {
 	ownSecret := cfg.Secret != ""
 	cfg = cfg.WithEnv(os.Getenv)
 	uri, f, err := clientfile.Given{
-		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "", Getenv: os.Getenv,
+		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "",
+		Getenv: os.Getenv, Variables: os.Environ(),
 	}.Choose()
 	if err != nil {
 		return cfg, "", err

@@ -10,33 +10,26 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto/secure"
 )
 
 // target is the cluster that a verb connects to.
 type target struct {
-	addr  string
-	tls   client.Files
-	file  secrets.ClientFile
-	flags *flag.FlagSet
+	addr string
+	tls  client.Files
+	file secrets.ClientFile
 }
 
 func (t *target) addFlags(fs *flag.FlagSet) {
-	fs.StringVar(&t.addr, "a", cli.ClusterAddr(),
+	fs.StringVar(&t.addr, "a", "",
 		"the `address` of a node (default: DOOZER_URI, the client file, or else 127.0.0.1:8046)")
-	fs.Lookup("a").DefValue = "" // keep the default out of the help: it may contain a secret
 	t.file.AddFlag(fs)
 	t.tls.Flags(fs)
-	t.flags = fs
 }
 
 // chooseCluster sets the address, and reads the client file if one applies.
 func (t *target) chooseCluster(e *env) (err error) {
-	if !settings.Given(t.flags)["a"] {
-		t.addr = ""
-	}
 	t.addr, err = t.file.Choose(t.addr, &t.tls)
 	e.clientFile = t.file
 	return err

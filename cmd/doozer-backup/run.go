@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -16,9 +17,9 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/logqueue"
-	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/writer"
@@ -129,7 +130,11 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	}
 	if cfg.member {
 		cfg.setMemberDefaults(fs)
-	} else if err := cfg.chooseCluster(e); err != nil {
+		cfg.addr, err = clientfile.Given{Addr: cfg.addr, Getenv: os.Getenv}.ChooseWithoutFile()
+	} else {
+		err = cfg.chooseCluster(e)
+	}
+	if err != nil {
 		return err
 	}
 
@@ -260,7 +265,7 @@ func (cfg *runConfig) validate() error {
 		return usageError("run: -segment, -snapshot-age and -snapshot-size have to be above zero")
 	case cfg.childLog != "" && !cfg.member:
 		return usageError("run: -child requires -member")
-	case cfg.member && cfg.file != secrets.ClientFile{}:
+	case cfg.member && cfg.file.Path != "":
 		return usageError("run: -member follows one node, so it cannot be combined with -client-file")
 	case !cfg.member && quantity.DoubtSize("", cfg.keep.Bytes) != "": // a node needs its journal in any case
 		return cli.Usagef("run: -keep-size %d would delete all history: add a unit, as in %[1]dGB, "+

@@ -73,9 +73,9 @@ func helpTopics() []cli.Topic {
 			Name: "commands", Title: "Commands that doozer runs", Notes: aboutCommands,
 			Text: "A command inherits the environment, with the secrets. These variables are added:\n",
 			Items: []cli.Item{
-				{Name: "DOOZER_URI", Text: "the address that doozer was given, with its secret"},
-				{Name: "DOOZER_CLIENT_FILE", Text: "the client file, if doozer has its secret from one"},
-				{Name: "DOOZER_INHERITED_FILE", Text: "marks that file as a default, which the command can override"},
+				{Name: "DOOZER_URI", Text: "the address of -a, with its secret, unless a default client file applies"},
+				{Name: "DOOZER_CLIENT_FILE", Text: "the file of -client-file"},
+				{Name: "DOOZER_INHERITED_FILE", Text: "doozer's client file, as a default that the command can override"},
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto"
 )
@@ -21,10 +21,15 @@ const (
 	machineFile = "/etc/doozer/client" // written by "doozerd join"; only root can read it
 )
 
-// inheritedVariable has the same path as Variable if the doozer command, and not a person, has set
-// Variable for a child process. The client file is then only the child's default: the child's own secret
-// or address takes precedence.
+// uriVariable has the addresses of a cluster: those of Doozer's protocol, URLs, or both.
+const uriVariable = "DOOZER_URI"
+
+// inheritedVariable names the client file of a parent doozer process. That file takes the place of the
+// default files, so the child's own secret or address takes precedence. Variable counts as unset while it
+// has the same path: the parent has then set both.
 const inheritedVariable = "DOOZER_INHERITED_FILE"
+
+const defaultAddr = "127.0.0.1:" + proto.DefaultPort
 
 // Given is what a program knows about its cluster before it looks for a client file.
 type Given struct {
@@ -32,132 +37,172 @@ type Given struct {
 	HasSecret  bool   // the program has a secret from any other source
 	HasCA      bool   // the program has a CA from any other source
 	Getenv     func(string) string
+	Variables  []string // the whole environment, as from os.Environ, in which Choose looks for misspelt names
 }
 
 // Choose returns the address to dial, and the client file for it, or nil. A file never applies to an
 // address that it does not list. If the program has its own secret, a default file is returned without
 // its secret.
+//
+// doc/clients.md#which-cluster states the rule. The clients for Python and TypeScript follow it too, and
+// client/testdata/environment.json tests all of them.
 func (g Given) Choose() (addr string, f *File, err error) {
-	addr, path := g.Addr, g.Path
-	if path == "" {
-		path = textfile.Value(g.Getenv(Variable))
-		if addr == "" {
-			if addr, err = withoutURLs(textfile.Value(g.Getenv("DOOZER_URI"))); err != nil {
-				return "", nil, err
-			}
-		}
-	}
-	inherited := g.Path == "" && path != "" && !g.namesFileInVariable()
+	list, named := g.addresses(), cmp.Or(g.Path, g.fileInVariable())
 	switch {
-	case inherited:
-		f, err = g.readInherited(path)
-	case path != "":
-		f, err = Read(path)
-	case addr == "":
+	case named != "":
+		f, err = Read(named)
+	case list == "":
 		f, err = g.readDefault()
-	case g.Addr != "" && !g.HasCA:
+	case g.value(inheritedVariable) != "", g.Addr != "" && !g.HasCA:
 		// Ignore an unreadable default file: with an explicit address, the command may need no file.
 		f, _ = g.readDefault()
 	}
-
-	switch {
-	case err != nil:
+	if err = cmp.Or(g.checkSpelling(f), err); err != nil {
 		return "", nil, err
+	}
+
+	addr, _ = splitURLs(list)
+	switch {
 	case f == nil:
-		return cmp.Or(addr, "127.0.0.1:"+proto.DefaultPort), nil, nil
-	case addr == "" || f.listsAll(addr):
-		return cmp.Or(addr, f.Addr()), f, nil
-	case g.Addr == "" && slices.ContainsFunc(strings.Split(addr, ","), f.listsAll):
-		return f.Addr(), f, nil // the file was refreshed after a parent process had set DOOZER_URI
-	case inherited, g.Addr != "" && g.Path == "":
-		return addr, nil, nil
+	case addr != "" && f.listsAll(addr):
+		return addr, f, nil
+	case list == "", g.Addr == "" && f.listsAny(list): // a refresh of the file may have removed a node
+		return f.Addr(), f, nil
+	case g.Addr != "" && g.Path != "":
+		return "", nil, errOtherAddress(named, f, "-a")
+	case g.Addr == "" && named != "":
+		return "", nil, errOtherAddress(named, f, uriVariable)
 	}
-	from := "DOOZER_URI"
-	if g.Addr != "" {
-		from = "-a"
-	}
-	return "", nil, fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
-		path, f.Addr(), from)
+	addr, err = g.ChooseWithoutFile()
+	return addr, nil, err
 }
 
-// withoutURLs returns the value of DOOZER_URI without the URLs, which are for the clients that use HTTP.
-// So one list can serve programs in all languages.
-func withoutURLs(list string) (string, error) {
-	all := strings.Split(list, ",")
-	others := slices.DeleteFunc(all, func(addr string) bool {
-		addr = strings.ToLower(strings.TrimSpace(addr))
-		return strings.HasPrefix(addr, "http://") || strings.HasPrefix(addr, "https://")
-	})
-	if len(others) == 0 {
-		return "", errors.New("DOOZER_URI has only URLs, and this program does not use HTTP: add a node's " +
-			"host:port, as in 127.0.0.1:" + proto.DefaultPort + ",http://127.0.0.1:8080")
+// ChooseWithoutFile returns the address to dial for a program that uses no client file.
+func (g Given) ChooseWithoutFile() (string, error) {
+	addr, urls := splitURLs(g.addresses())
+	if addr == "" && len(urls) > 0 && g.Addr == "" {
+		return "", errors.New(uriVariable + " has only URLs, and this program does not use HTTP: add a node's " +
+			"host:port, as in " + defaultAddr + ",http://127.0.0.1:8080")
 	}
-	return strings.Join(others, ","), nil
+	return cmp.Or(addr, g.Addr, defaultAddr), nil
 }
 
-// namesFileInVariable reports whether the environment names a client file that a person has chosen, and
-// not one that a parent doozer process has passed on.
-func (g Given) namesFileInVariable() bool {
-	path := textfile.Value(g.Getenv(Variable))
-	return path != "" && path != textfile.Value(g.Getenv(inheritedVariable))
+func errOtherAddress(path string, f *File, source string) error {
+	return fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
+		path, f.Addr(), source)
 }
 
-// Environ returns the variables with which a child process presents the same secret as this one,
-// unless it sets its own. f is the result of Choose.
-func (g Given) Environ(f *File) []string {
-	switch hasSecret := f != nil && f.Secret != ""; {
-	// The client file overrides other secrets in the child, as it does in this process.
-	case hasSecret && (g.HasSecret || g.namesFileInVariable()):
-		return []string{Variable + "=" + f.Path, inheritedVariable + "="}
-	case hasSecret:
-		return []string{Variable + "=" + f.Path, inheritedVariable + "=" + f.Path}
-	case g.Getenv(Variable) != "": // this process has another secret or another cluster
-		return []string{Variable + "=", inheritedVariable + "="}
+func (g Given) value(variable string) string { return textfile.Value(g.Getenv(variable)) }
+
+// addresses returns the addresses and URLs that the program was given, or "".
+func (g Given) addresses() string {
+	if g.Addr != "" || g.Path != "" {
+		return g.Addr
 	}
-	return nil
+	return g.value(uriVariable)
 }
 
-// readInherited reads the client file that a parent doozer process has passed on. If this program has
-// its own secret, the file's secrets are dropped.
-func (g Given) readInherited(path string) (*File, error) {
+// splitURLs separates the URLs in a list of addresses, which are for the clients that use HTTP, from the
+// other entries. So one list can serve programs in all languages.
+func splitURLs(list string) (others string, urls []string) {
+	var rest []string
+	for addr := range strings.SplitSeq(list, ",") {
+		lower := strings.ToLower(strings.TrimSpace(addr))
+		if strings.HasPrefix(lower, "http://") || strings.HasPrefix(lower, "https://") {
+			urls = append(urls, addr)
+		} else {
+			rest = append(rest, addr)
+		}
+	}
+	return strings.Join(rest, ","), urls
+}
+
+// fileInVariable returns the client file that a person has named in the environment, or "".
+func (g Given) fileInVariable() string {
+	if path := g.value(Variable); path != g.value(inheritedVariable) {
+		return path
+	}
+	return ""
+}
+
+// Environ returns the changes of the environment with which a child process reaches the same cluster with
+// the same secret, unless it sets its own. f is the result of Choose.
+//
+// A default file is not passed on in Variable. So the child of a command without flags finds the
+// variables that a person has set, and chooses as it would alone.
+func (g Given) Environ(f *File) (changes []string) {
+	var uri, file, inherited string
+	switch {
+	case f == nil:
+		uri = cmp.Or(g.addressesWithURLs(), defaultAddr)
+	case g.fileInVariable() != "", g.Path != "" && g.HasSecret:
+		// The client file overrides other secrets in the child, as it does in this process.
+		uri, file = g.addresses(), f.Path
+	case g.Path != "", g.value(Variable) != "":
+		uri, file, inherited = g.addresses(), f.Path, f.Path
+	default:
+		inherited = f.Path
+	}
+	for _, set := range [][2]string{{uriVariable, uri}, {Variable, file}, {inheritedVariable, inherited}} {
+		if g.Getenv(set[0]) != set[1] {
+			changes = append(changes, set[0]+"="+set[1])
+		}
+	}
+	return changes
+}
+
+// addressesWithURLs is like addresses. But if a flag picks nodes from the list in the environment, the
+// result keeps the URLs of that list.
+func (g Given) addressesWithURLs() string {
+	nodes, urls := splitURLs(g.value(uriVariable))
+	var listed File
+	for _, node := range textfile.List(nodes) {
+		listed.Nodes = append(listed.Nodes, hostport.WithPort(node, proto.DefaultPort))
+	}
+	if g.Addr == "" || !listed.listsAll(g.Addr) {
+		return g.addresses()
+	}
+	return strings.Join(append([]string{g.Addr}, urls...), ",")
+}
+
+// ErrRootOnly is the error for the default file of a node's machine, if the program may not read it.
+var ErrRootOnly = errors.New("only root can read " + machineFile + ": use sudo, or a client file of your own " +
+	"(doozer help doc/security.md#client-files)")
+
+// readDefault returns the client file of a parent doozer process, or else the first default file that
+// exists, or nil. If the program has its own secret, the file's secrets are dropped.
+func (g Given) readDefault() (*File, error) {
+	path := g.value(inheritedVariable)
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("the client file %s is a pipe, which the parent doozer process has already read: "+
 			"give this command its own with -client-file or %s", path, Variable)
 	}
-	f, err := Read(path)
-	switch {
-	case g.HasSecret && errors.Is(err, fs.ErrPermission): // the child runs under another account
+	if path = cmp.Or(path, g.findDefault()); path == "" {
 		return nil, nil
-	case g.HasSecret && err == nil:
+	}
+
+	f, err := Read(path)
+	switch forRoot := path == machineFile && errors.Is(err, fs.ErrPermission); {
+	case forRoot && g.HasCA: // with its own CA, the program can reach the local node without the file
+		return nil, nil
+	case forRoot:
+		return nil, ErrRootOnly
+	case err == nil && g.HasSecret:
 		f.Secret, f.OldSecret = "", ""
 	}
 	return f, err
 }
 
-// readDefault returns the first default file that exists, or nil.
-func (g Given) readDefault() (*File, error) {
+// findDefault returns the path of the first default file that exists, or "".
+func (g Given) findDefault() string {
 	paths := []string{machineFile}
-	home := cmp.Or(g.Getenv("HOME"), g.Getenv("USERPROFILE"))
-	if home != "" {
+	if home := cmp.Or(g.Getenv("HOME"), g.Getenv("USERPROFILE")); home != "" {
 		paths = []string{filepath.Join(home, homeFile), machineFile}
 	}
-
 	for _, path := range paths {
-		_, err := os.Lstat(path)
-		if err != nil {
-			continue
+		if _, err := os.Lstat(path); err == nil {
+			return path
 		}
-		f, err := Read(path)
-		switch forRoot := path == machineFile && errors.Is(err, fs.ErrPermission); {
-		case forRoot && g.HasCA: // with its own CA, the program can reach the local node without the file
-			return nil, nil
-		case forRoot:
-			return nil, fmt.Errorf("only root can read %s: use sudo, or a client file of your own "+
-				"(doozer help doc/security.md#client-files)", path)
-		case err == nil && g.HasSecret:
-			f.Secret, f.OldSecret = "", ""
-		}
-		return f, err
 	}
-	return nil, nil
+	return ""
 }

@@ -161,3 +161,12 @@ func (f *File) listsAll(addr string) bool {
 	}
 	return true
 }
+
+// listsAny reports whether a list of addresses and URLs names a node of this file.
+func (f *File) listsAny(list string) bool {
+	return slices.ContainsFunc(textfile.List(list), func(addr string) bool {
+		return f.listsAll(addr) || slices.ContainsFunc(f.URLs, func(own string) bool {
+			return strings.TrimSuffix(own, "/") == strings.TrimSuffix(addr, "/")
+		})
+	})
+}

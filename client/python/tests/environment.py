@@ -65,12 +65,22 @@ with tempfile.TemporaryDirectory() as home:
     fails("begin with https://", DOOZER_URI=OPEN, DOOZER_TLSCA=CA)
 
     plain = f"urls = {OPEN}\ntls = false\n"
-    reaches(OPEN, DOOZER_CLIENT_FILE=save("plain", plain, 0o644), DOOZER_URI=SECURE, DOOZER_USER=SECRET)
+    reaches(OPEN, DOOZER_CLIENT_FILE=save("plain", plain, 0o644), DOOZER_URI=OPEN, DOOZER_USER=SECRET)
     reaches(OPEN, DOOZER_CLIENT_FILE=save("plain", plain + "secret =\n"))
     fails("open to all users", DOOZER_CLIENT_FILE=save("plain", f"{plain}secret = {SECRET}\n", 0o644))
     fails("No such file", DOOZER_CLIENT_FILE=home + "/missing", DOOZER_URI=OPEN)
 
     save(".doozer-client", f"urls = {SECURE}\nsecret = {SECRET}\n{Path(CA).read_text(encoding='utf-8')}")
-    reaches(SECURE, DOOZER_USER="another one")
+    reaches(SECURE)
     reaches(OPEN, DOOZER_URI=OPEN)
+
+    # The secret of a default file is no fallback for the program's own one, not even after a reload.
+    with connect(DOOZER_ROSECRET="another one") as refused:
+        save(".doozer-client", Path(home, ".doozer-client").read_text(encoding="utf-8") + "# refreshed\n")
+        try:
+            refused.set("/python", "2")
+        except doozer.Denied:
+            pass
+        else:
+            raise AssertionError("the client has used the secret of the default file")
 print("all is well")

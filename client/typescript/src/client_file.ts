@@ -5,6 +5,8 @@ import { decode } from "./values.js";
 /** The parsed content of a client file. */
 export interface Content {
   urls: string[];
+  /** The addresses for Doozer's own protocol, which this library only compares. */
+  nodes: string[];
   /**
    * The current secret, optionally followed by the old one for nodes that do not know the current one yet. Empty if the cluster has neither
    * TLS nor a login.
@@ -33,6 +35,12 @@ const pemBlock = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*)-----END \1-----/g;
 /** Returns a value without blanks and quotes around it. */
 export const unquote = (value: string): string => value.trim().replace(/^(["'])(.*)\1$/, "$2");
 
+/** Returns the entries of a list of addresses. */
+export const splitAddresses = (list: string): string[] => list.match(/[^\s,]+/g) ?? [];
+
+/** Returns an address without the default port and brackets, or a URL without its last slash. */
+const shortest = (address: string): string => address.replace(/(:8046|\/)$/, "").replace(/^\[|\]$/g, "");
+
 /**
  * Matches what a variable of a CI system often holds by mistake in place of a path: several lines, a file's content on one line or in
  * base64, or a generated secret. An error message must not quote such a text.
@@ -43,6 +51,7 @@ const notPath = /\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+]
 export class ClientFile {
   /** The content of the file when it was last read successfully. */
   content: Content;
+  #ownSecret: string | undefined;
 
   private constructor(
     private readonly files: Files,
@@ -63,6 +72,18 @@ export class ClientFile {
     return new ClientFile(files, process.platform !== "win32", absolute, decode(await files.promises.readFile(path)));
   }
 
+  /** Reports whether one of the addresses or URLs names a node of this file. */
+  listsAny(addresses: string[]): boolean {
+    const listed = [...this.content.nodes, ...this.content.urls].map(shortest);
+    return addresses.some((address) => listed.includes(shortest(address)));
+  }
+
+  /** Uses the program's own secret in place of those of the file, also after a reload. */
+  replaceSecret(secret: string): void {
+    this.#ownSecret = secret;
+    this.content = { ...this.content, secrets: [secret] };
+  }
+
   /**
    * Reads the file again, and returns its last valid content. That is the same object while the file is unchanged. A pipe is not read
    * again. The call is synchronous, so that thousands of failed requests do not open the file at the same time.
@@ -80,7 +101,7 @@ export class ClientFile {
 
   private check(text: string): Content {
     if (this.hasModes && /^\s*(old-)?secret\s*=[ \t]*\S/m.test(text)) checkPrivate(this.files, this.path, "the client file");
-    return parse(this.path, text);
+    return { ...parse(this.path, text), ...(this.#ownSecret && { secrets: [this.#ownSecret] }) };
   }
 }
 
@@ -126,7 +147,8 @@ function parse(path: string, whole: string): Content {
   };
   // A cluster without TLS, as for tests, may have no login.
   const secret = values.get("tls") === "false" ? values.get("secret") : required("secret");
-  const urls: string[] = required("urls").match(/[^\s,]+/g) ?? [];
+  const urls = splitAddresses(required("urls"));
+  const nodes = splitAddresses(values.get("nodes") ?? "");
   const certificates = [...text.matchAll(pemBlock)].filter((block) => block[1] === "CERTIFICATE");
   const cas = certificates.map((block) => `${block[0].replace(/\s*[\r\n]\s*/g, "\n")}\n`);
   if (cas.length === 0 && values.get("tls") !== "false") {
@@ -135,5 +157,5 @@ function parse(path: string, whole: string): Content {
   if (cas.length > 0 && !urls.every((url) => /^https:\/\//i.test(url))) {
     throw wrong("it has a CA, so its urls have to begin with https://");
   }
-  return { urls, secrets: secret ? [secret, values.get("old-secret") ?? ""].filter((text) => text !== "") : [], cas };
+  return { urls, nodes, secrets: secret ? [secret, values.get("old-secret") ?? ""].filter((text) => text !== "") : [], cas };
 }

@@ -1,12 +1,17 @@
-// Finds a program's cluster from a client file or the environment. The sources have the same precedence as for the command `doozer`, and
-// for `DialEnv` in Go.
-import { ClientFile, checkPrivate, type Files, type Process, unquote } from "./client_file.js";
+// Finds a program's cluster from a client file or the environment. doc/clients.md#which-cluster states the rule, and
+// client/testdata/environment.json tests it in all programs and libraries.
+import { ClientFile, checkPrivate, type Files, type Process, splitAddresses, unquote } from "./client_file.js";
 import { importBuiltin } from "./disk.js";
 import { isPlainObject } from "./slips.js";
 import { decode } from "./values.js";
 
 const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
 const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_TLSKEY" } as const;
+
+// These expressions match the names that people type for the two variables that choose a cluster. They apply to a name in upper case, with
+// only its letters and digits.
+const likeURI = /^DO+[SZ]+ER(UR[IL]S?|UIR)$/;
+const likeFile = /^DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)$/;
 
 /** The arguments of `new Client`, for a cluster that the environment names without a client file. */
 export interface Settings {
@@ -20,17 +25,64 @@ export async function findCluster(given: string | undefined): Promise<ClientFile
   if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
   const files: Files = await importBuiltin("node:fs");
   const process: Process = (await importBuiltin("node:process")).default;
-  const variable = (name: string) => unquote(process.env[name] ?? "");
+  const file = await (given === undefined || given === null ? chooseFile(files, process) : ClientFile.read(files, process, given));
+  if (file) return file;
 
-  const uri = variable("DOOZER_URI");
-  const path = given ?? (variable("DOOZER_CLIENT_FILE") || (uri ? undefined : await findDefaultFile(files, process)));
-  if (path !== undefined) return ClientFile.read(files, process, path);
-
-  const urls = uri.split(/[\s,]+/).filter((address) => /^https?:\/\//i.test(address));
+  const urls = splitAddresses(variable(process, "DOOZER_URI")).filter((address) => /^https?:\/\//i.test(address));
   if (urls.length === 0) {
     throw new Error("DOOZER_URI has no URL, and this library uses HTTP: add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE");
   }
-  return { urls, options: await readCredentials(files, process, variable) };
+  const options: Settings["options"] = {};
+  for (const option of ["ca", "cert", "key"] as const) {
+    if (variable(process, tlsVariables[option])) options[option] = await readFileIn(files, process, tlsVariables[option]);
+  }
+  const secret = await readSecret(files, process);
+  return { urls, options: { ...options, ...(secret && { secret }) } };
+}
+
+const variable = ({ env }: Process, name: string): string => unquote(env[name] ?? "");
+
+/** Returns the client file that applies, or undefined if DOOZER_URI names the cluster without a file. */
+async function chooseFile(files: Files, process: Process): Promise<ClientFile | undefined> {
+  const addresses = splitAddresses(variable(process, "DOOZER_URI"));
+  const inherited = variable(process, "DOOZER_INHERITED_FILE");
+  // If a parent doozer process has set both variables, the file is only a default.
+  const named = variable(process, "DOOZER_CLIENT_FILE") === inherited ? "" : variable(process, "DOOZER_CLIENT_FILE");
+
+  let file: ClientFile | undefined;
+  if (named) {
+    file = await ClientFile.read(files, process, named);
+    if (addresses.length > 0 && !file.listsAny(addresses)) {
+      throw new Error(`the client file ${named} is only for ${file.content.urls.join()}, and DOOZER_URI has another address: leave one of them out`);
+    }
+  } else if (addresses.length === 0) {
+    file = await (inherited ? readInherited(files, process, inherited) : ClientFile.read(files, process, await findDefaultFile(files, process)));
+  } else if (inherited) {
+    const parents = await readInherited(files, process, inherited).catch(() => undefined); // With its own address, the program may need no file.
+    file = parents?.listsAny(addresses) ? parents : undefined;
+  }
+
+  checkSpelling(process, file, named);
+  const secret = file && !named && (await readSecret(files, process));
+  if (secret) file?.replaceSecret(secret.trim());
+  return file;
+}
+
+async function readInherited(files: Files, process: Process, path: string): Promise<ClientFile> {
+  if (!files.statSync(path).isFile()) {
+    throw new Error(`the client file ${path} is a pipe, which the parent doozer process has already read: set DOOZER_CLIENT_FILE`);
+  }
+  return await ClientFile.read(files, process, path);
+}
+
+/** Throws if a misspelt variable may have been meant to choose another cluster. `named` is the file that a person has named. */
+function checkSpelling(process: Process, file: ClientFile | undefined, named: string): void {
+  for (const name of Object.keys(process.env).filter((each) => variable(process, each))) {
+    const [letters, value] = [name.toUpperCase().replace(/[^A-Z0-9]/g, ""), variable(process, name)];
+    const misspelt = (meant: string) => new Error(`there is no variable "${name}": is it ${meant}?`);
+    if (likeURI.test(letters) && !variable(process, "DOOZER_URI") && !file?.listsAny(splitAddresses(value))) throw misspelt("DOOZER_URI");
+    if (likeFile.test(letters) && !named && value !== variable(process, "DOOZER_CLIENT_FILE")) throw misspelt("DOOZER_CLIENT_FILE");
+  }
 }
 
 async function findDefaultFile(files: Files, { env }: Process): Promise<string> {
@@ -42,23 +94,22 @@ async function findDefaultFile(files: Files, { env }: Process): Promise<string> 
   throw new Error(`there is no client file: set DOOZER_CLIENT_FILE, or save it as ~/.doozer-client. ${forTests}`);
 }
 
-/** Returns the secret, the CA, the certificate and the key that the environment variables give, directly or as paths of files. */
-async function readCredentials(files: Files, { platform }: Process, variable: (name: string) => string): Promise<Settings["options"]> {
-  const read = async (name: string): Promise<string> => {
-    const text = await files.promises.readFile(variable(name)).then(decode, ({ code }: { code?: string }) => {
-      // The message omits the variable's value, which may be a secret by mistake.
-      throw new Error(`${name} has to name a file that this program can read: ${code}`);
-    });
-    if (text.trim() === "") throw new Error(`${name}: the file ${variable(name)} is empty`);
-    return text;
-  };
+/** Returns the content of the file whose path is in a variable. */
+async function readFileIn(files: Files, process: Process, name: string): Promise<string> {
+  const text = await files.promises.readFile(variable(process, name)).then(decode, ({ code }: { code?: string }) => {
+    // The message omits the variable's value, which may be a secret by mistake.
+    throw new Error(`${name} has to name a file that this program can read: ${code}`);
+  });
+  if (text.trim() === "") throw new Error(`${name}: the file ${variable(process, name)} is empty`);
+  return text;
+}
 
-  const options: Settings["options"] = {};
-  for (const option of ["ca", "cert", "key"] as const) if (variable(tlsVariables[option])) options[option] = await read(tlsVariables[option]);
-  const name = secretVariables.find((each) => variable(each) || variable(`${each}_FILE`));
-  if (!name) return options;
-  if (variable(name)) return { ...options, secret: variable(name) };
-  const secret = await read(`${name}_FILE`);
-  if (platform !== "win32") checkPrivate(files, variable(`${name}_FILE`), `${name}_FILE: the file`);
-  return { ...options, secret };
+/** Returns the secret that the environment variables give, directly or as the path of a file. */
+async function readSecret(files: Files, process: Process): Promise<string | undefined> {
+  const name = secretVariables.find((each) => variable(process, each) || variable(process, `${each}_FILE`));
+  if (!name) return undefined;
+  if (variable(process, name)) return variable(process, name);
+  const secret = await readFileIn(files, process, `${name}_FILE`);
+  if (process.platform !== "win32") checkPrivate(files, variable(process, `${name}_FILE`), `${name}_FILE: the file`);
+  return secret;
 }

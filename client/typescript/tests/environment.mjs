@@ -22,7 +22,7 @@ for (const variables of [
   { DOOZER_URI: node, HOME: "home" },
   { DOOZER_URI: ` "127.0.0.1:8046, ${node}"\n` },
   { DOOZER_URI: secure, DOOZER_TLSCA: write("ca.pem", ca) },
-  { DOOZER_CLIENT_FILE: open, DOOZER_URI: "127.0.0.1:8046", DOOZER_USER: secret },
+  { DOOZER_CLIENT_FILE: open, DOOZER_URI: node, DOOZER_USER: secret },
   { DOOZER_CLIENT_FILE: write("empty.client", `urls = ${node}\ntls = false\nsecret =\n`) },
 ]) {
   await (await connectWith(variables)).set("/a", "1");

@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto/secure"
@@ -19,6 +21,8 @@ type ClientFile struct {
 	File *clientfile.File // set by Choose; nil if no client file applies
 	Path string           // the value of -client-file
 
+	given     clientfile.Given   // what Choose has chosen from
+	flagTLS   client.Files       // the TLS files of the command line
 	source    *clientfile.Source // provides File's latest content to all clients of the tool
 	isUnasked bool               // the user has not named File: it is a default file that lists the address of -a
 }
@@ -32,13 +36,24 @@ func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 }
 
 // Choose reads the client file that applies, sets its CA in tls, and returns the address to dial. addr
-// is the value of -a, or "".
+// is the value of -a, or "". A misspelt variable is a usage error, because the tool would fall back to
+// another cluster, another secret, or no TLS.
 func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
 	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
-	given := c.given()
-	given.Addr, given.HasCA = addr, own.CA != ""
-	addr, c.File, err = given.Choose()
-	c.isUnasked = c.File != nil && given.Addr != "" && c.Path == "" && os.Getenv(clientfile.Variable) == ""
+	c.flagTLS, c.given = *tls, clientfile.Given{
+		Addr: addr, Path: c.Path, HasSecret: access.Presented(os.Getenv) != "", HasCA: own.CA != "",
+		Getenv: os.Getenv, Variables: os.Environ(),
+	}
+	addr, c.File, err = c.given.Choose()
+	isNamed := c.Path != "" || os.Getenv(clientfile.Variable) != ""
+	if err == nil && (c.File == nil || !isNamed) { // a named file has the secret and the CA
+		err = settings.CheckSpelling()
+	}
+	if errors.As(err, new(clientfile.MisspeltError)) {
+		return "", cli.Usagef("%v Rename or unset it, or name a client file with -client-file", err)
+	}
+
+	c.isUnasked = c.File != nil && c.given.Addr != "" && !isNamed
 	if c.isUnasked && len(c.File.CAs) > 0 && isPlainOnLoopback(addr, c.File.TLS(own)) {
 		c.File = nil // the client file is left over from an earlier cluster at that address
 	}
@@ -46,10 +61,6 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 		*tls, c.source = c.File.TLS(own), clientfile.NewSource(c.File)
 	}
 	return addr, err
-}
-
-func (c *ClientFile) given() clientfile.Given {
-	return clientfile.Given{Path: c.Path, HasSecret: access.Presented(os.Getenv) != "", Getenv: os.Getenv}
 }
 
 func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret != "" }
@@ -65,12 +76,15 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	return cfg
 }
 
-// LatestAddr returns the address to dial according to the client file's current content. chosen is the
-// earlier result of Choose.
-func (c *ClientFile) LatestAddr(chosen string) string { return c.source.LatestAddr(chosen) }
-
-// Environ returns the variables with which a child process presents the same secret as this one.
-func (c *ClientFile) Environ() []string { return c.given().Environ(c.File) }
+// Environ returns the changes of the environment with which a child process reaches the cluster that
+// Choose has chosen, with the same secret and TLS files.
+func (c *ClientFile) Environ() []string {
+	changes := c.given.Environ(c.File)
+	if c.flagTLS != (client.Files{}) {
+		changes = append(changes, c.flagTLS.Environ()...)
+	}
+	return changes
+}
 
 // Explain adds a hint to an error about permissions or certificates. Unlike the function Explain, it
 // names the client file if the secret or the CA came from there.

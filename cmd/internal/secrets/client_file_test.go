@@ -2,16 +2,20 @@ package secrets
 
 import (
 	"encoding/pem"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
@@ -56,6 +60,42 @@ func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
 		cfg := file.Apply(client.Config{TLS: tls})
 		assert.Equal(t, []bool{c.applies, c.applies}, []bool{cfg.TLS.CA != "", cfg.Secret != ""}, c)
 	}
+}
+
+// With a misspelt variable, a tool would use the secret of a default file, or send its own without TLS.
+func TestMisspeltCredentialIsUsageError(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "client")
+	f := clientfile.File{Nodes: []string{"db.invalid:8046"}, Secret: "ann:1"}
+	assert.Equal(t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
+	for _, name := range []string{"DOOZER_USER_PATH", "DOOZER_RO_SECRET", "DOOZER_TLS_CA"} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, "x")
+			_, err := new(ClientFile).Choose("db.invalid", new(client.Files))
+			assert.T(t, errors.As(err, new(cli.UsageError)) && strings.Contains(err.Error(), name), err)
+			_, err = (&ClientFile{Path: path}).Choose("", new(client.Files))
+			assert.Equal(t, nil, err)
+		})
+	}
+}
+
+// The CA of a default file must not follow a command to the cluster that the command names.
+func TestCommandInheritsOnlyTLSFlags(t *testing.T) {
+	node := httptest.NewTLSServer(nil)
+	defer node.Close()
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	path := filepath.Join(home, ".doozer-client")
+	f := clientfile.File{
+		Nodes: []string{"db.invalid:8046"}, Secret: "ann:1",
+		CAs: []string{string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw}))},
+	}
+	assert.Equal(t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
+
+	var file ClientFile
+	_, err := file.Choose("", new(client.Files))
+	assert.Equal(t, []any{[]string{"DOOZER_INHERITED_FILE=" + path}, nil}, []any{file.Environ(), err})
+	_, err = file.Choose("other.invalid", &client.Files{CA: "ca.pem"})
+	assert.T(t, err == nil && slices.Contains(file.Environ(), "DOOZER_TLSCA=ca.pem"), err, file.Environ())
 }
 
 func TestCopiesPreferOpenReads(t *testing.T) {

@@ -22,19 +22,23 @@ import (
 // FromFiles completes the environment of a tool at its start. Service managers pass secrets in
 // files: if a secret's variable is not set, FromFiles reads the file that is named in the same
 // variable with _FILE added. It refuses a file that every user of the machine can read. It prints a
-// warning for a variable that looks like a misspelt one, and for the key of a TLS certificate that
-// every user can read.
+// warning for the key of a TLS certificate that every user can read.
 func FromFiles(stderr io.Writer) error { return prepare(stderr, false) }
 
-// ForNode loads a node's secrets into the environment, as FromFiles does for a tool. But a misspelt name
-// of a secret or of a TLS setting is an error, because the node would be open to all. So is a secret
-// that others can guess: see checkMeant.
-func ForNode(stderr io.Writer) error { return prepare(stderr, true) }
+// ForNode loads a node's secrets into the environment, as FromFiles does for a tool. A misspelt name of a
+// secret or of a TLS setting is an error, because the node would be open to all. So is a secret that
+// others can guess: see checkMeant.
+func ForNode(stderr io.Writer) error {
+	if err := settings.CheckSpelling(); err != nil {
+		return err
+	}
+	return prepare(stderr, true)
+}
 
 func prepare(stderr io.Writer, node bool) error {
 	warn := func(text string) { cli.Warn(stderr, filepath.Base(os.Args[0]), text) }
 	secure.CheckKeyFiles(WarnOfOpenKeys(warn))
-	if err := settings.CleanEnviron(node, warn); err != nil {
+	if err := settings.CleanEnviron(); err != nil {
 		return err
 	}
 

@@ -1,8 +1,6 @@
 package settings
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -10,33 +8,18 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // CleanEnviron normalizes the environment variables that all programs share: see textfile.Value. From
 // secrets it removes only line ends, because package secretenv parses them.
-//
-// It warns of a variable whose name looks misspelt, unless the correct variable is set too. For a node,
-// a misspelt secret or TLS variable is an error, because the node would run unprotected.
-func CleanEnviron(node bool, warn func(text string)) error {
+func CleanEnviron() error {
 	read, _ := knownVariables()
+	read = append(read, clusterVariables()...)
 	for _, pair := range os.Environ() {
 		name, value, _ := strings.Cut(pair, "=")
-		if value == "" || isOfKubernetes(name, value) {
-			continue
-		}
-
-		meant := meantVariable(name)
-		if meant != "" && os.Getenv(meant) == "" && !strings.HasPrefix(name, "DOOZERD_") {
-			// Names that begin with DOOZERD_ are left to Places.Read.
-			text := fmt.Sprintf("there is no variable %q: is it %s?", name, meant)
-			if node && (strings.Contains(meant, "SECRET") || strings.Contains(meant, "TLS")) {
-				return errors.New(text)
-			}
-			warn(text)
-		}
-
 		tidy := strings.TrimRight(value, "\r\n")
 		if slices.Contains(read, name) && !slices.Contains(secretenv.Variables(), name) {
 			tidy = textfile.Value(value)
@@ -50,13 +33,33 @@ func CleanEnviron(node bool, warn func(text string)) error {
 	return nil
 }
 
-// knownVariables returns the variables that programs read, with the longest first, and those that
+// CheckSpelling returns a clientfile.MisspeltError if the name of a variable for a secret, for TLS or for
+// the name service looks misspelt, unless the correct variable is set too.
+func CheckSpelling() error {
+	for _, pair := range os.Environ() {
+		name, value, _ := strings.Cut(pair, "=")
+		// Names that begin with DOOZERD_ are left to Places.Read.
+		if value == "" || isOfKubernetes(name, value) || strings.HasPrefix(name, "DOOZERD_") {
+			continue
+		}
+		if meant := meantVariable(name); meant != "" && os.Getenv(meant) == "" {
+			return clientfile.MisspeltError{Name: name, Meant: meant}
+		}
+	}
+	return nil
+}
+
+// clusterVariables returns the variables that choose a client's cluster. Package clientfile checks their
+// spelling.
+func clusterVariables() []string { return []string{clientfile.Variable, "DOOZER_URI"} }
+
+// knownVariables returns the other variables that programs read, with the longest first, and those that
 // doozer sets for commands.
 func knownVariables() (read, set []string) {
 	return []string{"DOOZER_RWSECRET_OLD_FILE", "DOOZER_ROSECRET_OLD_FILE", "DOOZER_RWSECRET_FILE",
-			"DOOZER_ROSECRET_FILE", "DOOZER_CLIENT_FILE", "DOOZER_METRICS_SECRET_FILE", "DOOZER_METRICS_SECRET",
+			"DOOZER_ROSECRET_FILE", "DOOZER_METRICS_SECRET_FILE", "DOOZER_METRICS_SECRET",
 			"DOOZER_RWSECRET_OLD", "DOOZER_ROSECRET_OLD", "DOOZER_RWSECRET", "DOOZER_ROSECRET", "DOOZER_BOOT_URI",
-			"DOOZER_TLSCERT", "DOOZER_TLSKEY", "DOOZER_TLSCA", "DOOZER_USER_FILE", "DOOZER_USER", "DOOZER_URI"},
+			"DOOZER_TLSCERT", "DOOZER_TLSKEY", "DOOZER_TLSCA", "DOOZER_USER_FILE", "DOOZER_USER"},
 		[]string{
 			"DOOZER_EVENT", "DOOZER_FILE", "DOOZER_LOCK_FILE", "DOOZER_LOCK_TOKEN", "DOOZER_PATH", "DOOZER_REV",
 			"DOOZER_SESSION", "DOOZER_INHERITED_FILE",

@@ -23,9 +23,6 @@ func TestMeantVariable(t *testing.T) {
 		"DOOZER_TLSCA_FILE":     "DOOZER_TLSCA",
 		"DOOZER_TLS_CERT_PATH":  "DOOZER_TLSCERT",
 		"DOOZER_TLS_KEY":        "DOOZER_TLSKEY",
-		"DOOZER_URL":            "DOOZER_URI",
-		"DOOZER_URIS":           "DOOZER_URI",
-		"DOOZERURI":             "DOOZER_URI",
 		"DOOZER_BOOTURI":        "DOOZER_BOOT_URI",
 		"DOOZERD_RWSECRET":      "DOOZER_RWSECRET",
 		"DOOZER_USERS":          "DOOZER_USER",
@@ -70,14 +67,12 @@ func TestOfKubernetes(t *testing.T) {
 }
 
 func TestCleanEnviron(t *testing.T) {
-	warnings := 0
-	clean := func(node bool) error { return CleanEnviron(node, func(string) { warnings++ }) }
 	t.Setenv("DOOZER_RWSECRET", "geheim\r")
 	t.Setenv("DOOZER_URI", `"10.0.0.1:8046" `)
 	t.Setenv("DOOZERD_MAX_BYTES", "64MB\r\n")
 	t.Setenv("DOOZER_HOME", `"x"`)
 	t.Setenv("OTHER", "x\r")
-	if err := clean(true); err != nil {
+	if err := CleanEnviron(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -92,26 +87,19 @@ func TestCleanEnviron(t *testing.T) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
+}
 
+func TestCheckSpelling(t *testing.T) {
+	t.Setenv("DOOZER_RWSECRET", "geheim")
 	t.Setenv("DOOZER_RWSECERT", "geheim")
-	t.Setenv("DOOZER_URI_2", "10.0.0.1:8046")
-	if err := clean(true); err != nil || warnings > 0 {
-		t.Fatal(err, warnings) // the correct one is set, too
+	t.Setenv("DOOZER_USER_2", "ann:geheim")
+	if err := CheckSpelling(); err != nil {
+		t.Fatal(err) // the correct one is set, too
 	}
 
 	t.Setenv("DOOZER_RWSECRET", "")
-	if err := clean(true); err == nil ||
+	if err := CheckSpelling(); err == nil ||
 		err.Error() != `there is no variable "DOOZER_RWSECERT": is it DOOZER_RWSECRET?` {
 		t.Error(err)
-	}
-	if err := clean(false); err != nil || warnings != 1 { // the variable may belong to the script that runs the tool
-		t.Error(err, warnings)
-	}
-
-	t.Setenv("DOOZER_RWSECERT", "")
-	t.Setenv("DOOZER_URI", "")
-	t.Setenv("DOOZER_URL", "x")
-	if err := clean(true); err != nil || warnings != 2 {
-		t.Error(err, warnings)
 	}
 }

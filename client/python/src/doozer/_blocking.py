@@ -65,8 +65,8 @@ class Client(RegisteringClient):
         """Return a client with the addresses, the CA and the secret in a client file. The client reads it again after a failed request.
 
         Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
-        the client uses ~/.doozer-client or /etc/doozer/client. With DOOZER_URI, the secret is from DOOZER_USER, DOOZER_RWSECRET or
-        DOOZER_ROSECRET, and DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY name the files for TLS.
+        the client uses ~/.doozer-client or /etc/doozer/client. Unless you name a file, a secret in DOOZER_USER, DOOZER_RWSECRET or
+        DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY.
         """
         cluster = find_cluster(path)
         client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)

@@ -27,6 +27,11 @@ class Content(NamedTuple):
     secrets: list[str]  # empty if the cluster needs no login; a second secret is for nodes that do not know the first one yet
     authorities: list[bytes]
     tls: ssl.SSLContext | None
+    nodes: list[str]  # the addresses for Doozer's own protocol, which this library only compares
+
+    def lists_any(self, addresses: list[str]) -> bool:
+        """Return whether one of the addresses or URLs names a node of this file."""
+        return not {*map(_shortest, self.nodes + self.urls)}.isdisjoint(map(_shortest, addresses))
 
     def continues(self, old: Content) -> bool:
         """Return whether this content can be a later version of old, for the same cluster.
@@ -47,6 +52,7 @@ class ClientFile:
             raise FileNotFoundError("the client file: a path is needed, but this looks like a secret or the content of a file")
         self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
         self._text = _read(path)
+        self._own_secrets: list[str] = []
         try:
             self.content = _parse(decode(self._text))  # the latest valid content
         except (ValueError, ssl.SSLError) as why:
@@ -55,6 +61,11 @@ class ClientFile:
             return
         # Raise outside the except clause, so that the error has no __context__, which would hold the file's text.
         raise ValueError(f"the client file {path}: {problem}")
+
+    def replace_secret(self, secret: str) -> None:
+        """Use the program's own secret in place of those of the file, also after a reload."""
+        self._own_secrets = [secret]
+        self.content = self.content._replace(secrets=self._own_secrets)
 
     def reload(self) -> Content:
         """Read the file again, and return its latest valid content. That is the same object as before if the file is unchanged.
@@ -65,8 +76,13 @@ class ClientFile:
             if os.path.isfile(self._path) and (text := _read(self._path)) != self._text:
                 content = _parse(decode(text))
                 if content.continues(self.content):
-                    self.content, self._text = content, text
+                    self.content, self._text = content._replace(secrets=self._own_secrets or content.secrets), text
         return self.content
+
+
+def _shortest(address: str) -> str:
+    """Return an address without the default port and brackets, or a URL without its last slash."""
+    return re.sub("(:8046|/)$", "", address).strip("[]")
 
 
 def _read(path: str) -> bytes:
@@ -118,16 +134,16 @@ def _parse(text: str) -> Content:
     for name in ["urls"] if values.get("tls") == "false" else ["secret", "urls"]:
         if not values.get(name):
             raise ValueError(f'it has no line "{name}" (doozer help doc/security.md#client-files)')
-    urls = values["urls"].replace(",", " ").split()
+    urls, nodes = (values.get(name, "").replace(",", " ").split() for name in ("urls", "nodes"))
     secrets: list[str] = [SecretText(values[name]) for name in ("secret", "old-secret") if values.get(name)]
     authorities = [ssl.PEM_cert_to_DER_cert(block[0]) for block in _BLOCK.finditer(text) if block[1] == "CERTIFICATE"]
     if not authorities:
         if values.get("tls") != "false":
             raise ValueError('it has neither the certificate of a CA nor the line "tls = false": is it complete?')
-        return Content(urls, secrets, [], None)
+        return Content(urls, secrets, [], None, nodes)
     if not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("it has a CA, so its urls have to begin with https://")
 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # This context trusts only the file's CAs, not those of this machine.
     tls.load_verify_locations(cadata=b"".join(authorities))
-    return Content(urls, secrets, authorities, tls)
+    return Content(urls, secrets, authorities, tls, nodes)

@@ -1,8 +1,13 @@
-"""Finds a program's cluster in the environment, by the same order of sources as the command doozer and Go's DialEnv."""
+"""Finds a program's cluster in the environment.
+
+doc/clients.md#which-cluster states the rule, and client/testdata/environment.json tests it in all programs and libraries.
+"""
 
 from __future__ import annotations
 
+import contextlib
 import os
+import re
 import ssl
 from typing import NamedTuple
 
@@ -12,6 +17,11 @@ from ._values import secret_in
 
 # The variables that can hold the secret; the first one that is set is used.
 SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
+
+# These expressions match the names that people type for the two variables that choose a cluster. They apply to a name in upper case, with
+# only its letters and digits.
+_LIKE_URI = re.compile("DO+[SZ]+ER(UR[IL]S?|UIR)")
+_LIKE_FILE = re.compile("DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)")
 
 
 class Cluster(NamedTuple):
@@ -25,14 +35,11 @@ class Cluster(NamedTuple):
 
 def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
     """Return the cluster that the client file at path names. If path is None, return the cluster that the environment names."""
-    uri = _variable("DOOZER_URI")
-    if path is None:
-        path = _variable("DOOZER_CLIENT_FILE") or (None if uri else _find_default_file())
-    if path is not None:
-        file = ClientFile(path)
+    file = _choose_file() if path is None else ClientFile(path)
+    if file is not None:
         return Cluster(file.content.urls, next(iter(file.content.secrets), None), file.content.tls, file)
 
-    urls: list[str] = [SecretText(url) for url in uri.replace(",", " ").split() if url.lower().startswith(("http://", "https://"))]
+    urls: list[str] = [SecretText(url) for url in _addresses_in("DOOZER_URI") if url.lower().startswith(("http://", "https://"))]
     if not urls:
         advice = "add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE"
         raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
@@ -43,6 +50,53 @@ def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
 
 def _variable(name: str) -> str:
     return SecretText(unquote(os.environ.get(name, "")))
+
+
+def _addresses_in(name: str) -> list[str]:
+    return [SecretText(address) for address in _variable(name).replace(",", " ").split()]
+
+
+def _choose_file() -> ClientFile | None:
+    """Return the client file that applies, or None if DOOZER_URI names the cluster without a file."""
+    addresses, named, inherited = _addresses_in("DOOZER_URI"), _variable("DOOZER_CLIENT_FILE"), _variable("DOOZER_INHERITED_FILE")
+    if named == inherited:  # A parent doozer process has set both, so the file is only a default.
+        named = ""
+
+    file = None
+    if named:
+        file = ClientFile(named)
+        if addresses and not file.content.lists_any(addresses):
+            raise ValueError(f"the client file {named} is only for {','.join(file.content.urls)}, and DOOZER_URI has another address: leave one of them out")
+    elif not addresses:
+        file = _read_inherited(inherited) if inherited else ClientFile(_find_default_file())
+    elif inherited:
+        with contextlib.suppress(OSError, ValueError):  # With its own address, the program may need no file.
+            parents = _read_inherited(inherited)
+            file = parents if parents.content.lists_any(addresses) else None
+
+    _check_spelling(file, named)
+    if file is not None and not named and (secret := _read_secret()):
+        file.replace_secret(secret)
+    return file
+
+
+def _read_inherited(path: str) -> ClientFile:
+    if os.path.exists(path) and not os.path.isfile(path):
+        raise ValueError(f"the client file {path} is a pipe, which the parent doozer process has already read: set DOOZER_CLIENT_FILE")
+    return ClientFile(path)
+
+
+def _check_spelling(file: ClientFile | None, named: str) -> None:
+    """Raise ValueError if a misspelt variable may have been meant to choose another cluster. named is the file that a person has named."""
+    for name in filter(_variable, list(os.environ)):
+        letters = re.sub("[^A-Z0-9]", "", name.upper())
+        if _LIKE_URI.fullmatch(letters) and not _variable("DOOZER_URI") and not (file and file.content.lists_any(_addresses_in(name))):
+            meant = "DOOZER_URI"
+        elif _LIKE_FILE.fullmatch(letters) and not named and _variable(name) != _variable("DOOZER_CLIENT_FILE"):
+            meant = "DOOZER_CLIENT_FILE"
+        else:
+            continue
+        raise ValueError(f'there is no variable "{name}": is it {meant}?')
 
 
 def _find_default_file() -> str:

@@ -5,20 +5,14 @@ import (
 	"io"
 	"os"
 	"os/exec"
-
-	"github.com/ha/doozer/client"
+	"slices"
 )
 
-// NewCommand returns a command with its environment: that of doozer, the cluster's address, client file
-// and TLS files, and env.
+// NewCommand returns a command with its environment: that of doozer, what leads the command to the same
+// cluster, and env.
 func (inv *Invocation) NewCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "DOOZER_URI="+inv.File.LatestAddr(inv.Addr))
-	cmd.Env = append(cmd.Env, inv.File.Environ()...)
-	if inv.TLS != (client.Files{}) {
-		cmd.Env = append(cmd.Env, inv.TLS.Environ()...)
-	}
-	cmd.Env = append(cmd.Env, env...)
+	cmd.Env = slices.Concat(os.Environ(), inv.File.Environ(), env)
 	return cmd
 }
 

@@ -16,7 +16,6 @@ import (
 
 // GlobalFlags adds the flags of all verbs.
 func (inv *Invocation) GlobalFlags(fs *flag.FlagSet) {
-	inv.Addr = cli.ClusterAddr()
 	fs.Var(WordFlag{Parse: inv.setAddr}, "a",
 		"the `address` of a node, or several with commas: host:port, or host for port 8046 (default: DOOZER_URI, the "+
 			"client file, or else "+cli.DefaultAddr+")")

@@ -3,17 +3,17 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"io"
 	"log/slog"
 	"os"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/secrets"
-	"github.com/ha/doozer/cmd/internal/settings"
-	"github.com/ha/doozer/internal/clientfile"
 )
 
 // importVerb is the subcommand that imports keys from etcd instead of serving them.
@@ -22,16 +22,12 @@ const importVerb = "import"
 func (opt *options) importFlagSet() *flag.FlagSet {
 	fs := newFlagSet("doozer-etcd " + importVerb)
 	opt.addClusterFlags(fs)
-	fs.Lookup("a").Usage = "the `address` of a node (default: DOOZER_URI, the client file, or else 127.0.0.1:8046)"
 	opt.addImportFlags(fs)
 	return fs
 }
 
 // addImportFlags adds the flags that only an import has.
 func (opt *options) addImportFlags(fs *flag.FlagSet) {
-	fs.StringVar(&opt.file.Path, "client-file", "",
-		"the `file` with the cluster's addresses, CA and a secret. The default is "+clientfile.Variable+
-			", or else ~/.doozer-client or /etc/doozer/client if that lists the address of -a")
 	fs.StringVar(&opt.migration.Etcd.Endpoints, "endpoints", "", "etcd's comma-separated `URLs`")
 	fs.StringVar(&opt.migration.Etcd.TLS.TrustedCAFile, "cacert", "", "etcd's CA certificate, a PEM `file`")
 	fs.StringVar(&opt.migration.Etcd.TLS.CertFile, "cert", "", "the client certificate for etcd, a PEM `file`")
@@ -43,6 +39,8 @@ func (opt *options) addImportFlags(fs *flag.FlagSet) {
 		"accept a snapshot without a hash: the file \"db\" of a stopped member")
 	fs.BoolVar(&opt.migration.DryRun, "dry-run", false, "write nothing, and print what would change")
 	fs.BoolVar(&opt.migration.Replace, "replace", false, "replace existing keys")
+	fs.BoolVar(&opt.migration.Public, "public", false,
+		"copy the keys of an etcd with users although everyone can read them in this cluster")
 	fs.BoolVar(&opt.migration.Finish, "finish", false, "exit when both sides are equal, and allow writes")
 }
 
@@ -55,20 +53,14 @@ func (opt *options) parseImport(args []string) error {
 	if (opt.migration.Etcd.Endpoints == "") == (opt.migration.Snapshot == "") {
 		return cli.UsageError("specify the source of the keys: either -endpoints or -snapshot")
 	}
-	// A client file chooses the cluster only if it was named explicitly. Otherwise a script that means to
-	// import into the local node would write to the cluster of the default client file.
-	isNamed := cmp.Or(opt.file.Path, os.Getenv(clientfile.Variable), os.Getenv("DOOZER_URI")) != ""
-	if isNamed && !settings.Given(fs)["a"] {
-		opt.cluster = "" // importKeys takes the address from the client file or DOOZER_URI
-	}
 	return opt.checkDir()
 }
 
-func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) (err error) {
+func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) error {
 	if err := secrets.FromFiles(os.Stderr); err != nil {
 		return err
 	}
-	if opt.cluster, err = opt.file.Choose(opt.cluster, &opt.tls); err != nil {
+	if err := opt.chooseCluster(); err != nil {
 		return err
 	}
 
@@ -78,7 +70,7 @@ func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logg
 	}
 
 	defer source.Close()
-	cfg := opt.file.Apply(opt.clientConfig(log))
+	cfg := opt.clientConfig(log)
 	cfg.Patient, cfg.GiveUp = false, cli.GiveUp
 	c, err := cfg.Dial(ctx, opt.cluster)
 	if err != nil {
@@ -93,7 +85,22 @@ func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logg
 		c = c.Durable()
 	}
 
+	opt.migration.IsOpen = func(ctx context.Context) (bool, error) { return opt.isOpenToAll(ctx, c.Addr()) }
 	return migrate.Import(ctx, opt.migration, source, &keyspace.Store{Client: c, Dir: keyspace.Dir(opt.dir)}, out, log)
+}
+
+// isOpenToAll reports whether a client without a secret may read the keys at the node with an address.
+func (opt *options) isOpenToAll(ctx context.Context, addr string) (bool, error) {
+	stranger := client.Config{TLS: opt.clusterTLS(), GiveUp: cli.GiveUp}
+	c, err := stranger.Dial(ctx, addr)
+	if err == nil {
+		defer c.Close()
+		_, _, err = c.Stat(ctx, opt.dir)
+	}
+	if errors.Is(err, client.ErrPermission) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 func importProgram() *cli.Program {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -62,10 +63,14 @@ func TestDefaultClientFileRedirectsNoImport(t *testing.T) {
 	file := &clientfile.File{Nodes: []string{"production.test:8046"}, Secret: "secret"}
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(file.Text()), 0o600))
 
-	for flags, want := range map[string]string{"": cli.DefaultAddr, "-a " + file.Addr(): file.Addr()} {
+	for flags, want := range map[string]string{"": "", "-a " + cli.DefaultAddr: cli.DefaultAddr, "-a " + file.Addr(): file.Addr()} {
 		opt := new(options)
 		assert.Equal(t, nil, opt.parseImport(strings.Fields("-snapshot keys.db "+flags)))
-		addr, err := opt.file.Choose(opt.cluster, &opt.tls)
-		assert.Equal(t, []any{want, flags != "", nil}, []any{addr, opt.file.File != nil, err})
+		err := opt.chooseCluster()
+		if want == "" {
+			assert.T(t, errors.As(err, new(cli.UsageError)), err)
+			continue
+		}
+		assert.Equal(t, []any{want, want == file.Addr(), nil}, []any{opt.cluster, opt.file.File != nil, err})
 	}
 }

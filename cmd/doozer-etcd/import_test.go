@@ -495,7 +495,7 @@ func TestImportAsUser(t *testing.T) {
 	_, err = importAll(t, append(flags, "-user", "root")...)
 	assert.T(t, errors.Is(err, rpctypes.ErrAuthFailed), err)
 	t.Setenv(migrate.PasswordVariable, "secret")
-	out, err := importAll(t, append(flags, "-user", "root")...)
+	out, err := importAll(t, append(flags, "-user", "root", "-public")...)
 	assert.Equal(t, nil, err)
 	assert.T(t, strings.HasPrefix(out, "the keys are copied, but no users or roles: 1 key, "), out)
 }

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -28,8 +31,23 @@ func TestImportNamesUsers(t *testing.T) {
 		{"-dir /c -finish -user app -endpoints " + etcd, "does not copy etcd's users and roles"},
 		{"-dir /d -snapshot " + file, named + `1 role ["all"]`},
 	} {
-		out, err := importAll(t, append(strings.Fields(c.flags), "-a", node)...)
+		out, err := importAll(t, append(strings.Fields(c.flags), "-a", node, "-public")...)
 		assert.Equal(t, nil, err, c.flags)
 		assert.T(t, strings.Contains(out, c.want) && !strings.Contains(out, "equal"), c.flags, out)
 	}
+
+	// Keys that had users go only to a cluster that protects them.
+	for _, flags := range []string{"-finish -user root -endpoints " + etcd, "-snapshot " + file} {
+		_, err := importAll(t, append(strings.Fields(flags), "-a", node)...)
+		assert.T(t, errors.As(err, new(cli.UsageError)) && strings.Contains(err.Error(), "-public"), flags, err)
+	}
+	c, err := client.Dial(patientContext(t), node)
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	_, rev, err := c.Get(patientContext(t), "/etcd/.a")
+	assert.Equal(t, []any{int64(client.Missing), nil}, []any{rev, err})
+
+	guarded, _ := startGuarded(t)
+	_, err = importAll(t, "-snapshot", file, "-a", guarded)
+	assert.Equal(t, nil, err)
 }

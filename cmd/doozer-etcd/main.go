@@ -27,6 +27,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/cmd/internal/version"
+	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/heap"
 	"github.com/ha/doozer/internal/sys/lookup"
@@ -135,6 +136,7 @@ const (
 type options struct {
 	cluster string       // the address of the cluster
 	tls     client.Files // for connections to the cluster
+	file    secrets.ClientFile
 	dir     string
 	durable bool
 
@@ -143,6 +145,7 @@ type options struct {
 	unitFile                   string // -check-secrets: check this systemd secrets file, and exit
 	server                     serverFiles
 	usersOnly, version         bool
+	isUsersOnlySet             bool // the command line has -users-only, as true or false
 	progressEvery              time.Duration
 	maxOps                     int
 	limits                     portLimits
@@ -155,7 +158,6 @@ type options struct {
 
 	// These options belong to the verb import.
 	migration migrate.Config
-	file      secrets.ClientFile
 
 	// prefix is the flag -prefix of the verb path.
 	prefix bool
@@ -177,9 +179,11 @@ func (opt *options) addDirFlag(fs *flag.FlagSet) {
 // addClusterFlags adds the flags for the connection to the cluster, which the server and the import
 // share.
 func (opt *options) addClusterFlags(fs *flag.FlagSet) {
-	fs.StringVar(&opt.cluster, "a", cli.ClusterAddr(),
-		"the `address` of a node (default: DOOZER_URI, or else 127.0.0.1:8046)")
-	fs.Lookup("a").DefValue = "" // keep the default out of the help: it may contain a secret
+	fs.StringVar(&opt.cluster, "a", "",
+		"the `address` of a node (default: DOOZER_URI, the client file, or else "+cli.DefaultAddr+")")
+	fs.StringVar(&opt.file.Path, "client-file", "",
+		"the `file` with the cluster's addresses, CA and a secret. The default is "+clientfile.Variable+
+			", or else ~/.doozer-client or /etc/doozer/client if that lists the address of -a")
 	opt.tls.Flags(fs)
 	opt.addDirFlag(fs)
 	fs.BoolVar(&opt.durable, "durable", false,
@@ -195,7 +199,9 @@ func (opt *options) flagSet() *flag.FlagSet {
 	fs.StringVar(&opt.server.cert, "cert-file", "", "serve TLS with the certificate in this PEM `file`")
 	fs.StringVar(&opt.server.key, "key-file", "", "the key `file` of -cert-file")
 	fs.StringVar(&opt.server.ca, "trusted-ca-file", "", "require client certificates from the CA in this `file` (mTLS)")
-	fs.BoolVar(&opt.usersOnly, "users-only", false, "refuse clients that do not log in as a user of the cluster")
+	fs.BoolVar(&opt.usersOnly, "users-only", false,
+		"refuse clients that do not log in. This is the default if doozer-etcd has a secret. With -users-only=false, "+
+			"everyone who reaches the port has the permissions of that secret")
 	fs.StringVar(&opt.metrics, "metrics", "", "also serve /metrics and /health at this `address`")
 	fs.DurationVar(&opt.progressEvery, "watch-progress-notify-interval", keyspace.DefaultProgressEvery,
 		"the interval of progress notifications for idle watches. Kubernetes needs 5s, the default under doozerd -etcd")
@@ -255,10 +261,12 @@ func (opt *options) checkDir() error {
 
 // parse reads and checks the command line of a server.
 func (opt *options) parse(args []string) error {
-	err := parseOnlyFlags(opt.flagSet(), args, "advertise", "metrics") // these two flags may be empty
+	fs := opt.flagSet()
+	err := parseOnlyFlags(fs, args, "advertise", "metrics") // these two flags may be empty
 	if err = cmp.Or(err, opt.checkDir()); err != nil {
 		return err
 	}
+	opt.isUsersOnlySet = settings.Given(fs)["users-only"]
 	return opt.checkServer()
 }
 
@@ -310,13 +318,47 @@ func (opt *options) urls(addr string) []string {
 	return []string{opt.ownURL(addr)}
 }
 
+// chooseCluster sets the address, and reads the client file if one applies.
+//
+// Without a flag or a variable, a gateway is usually meant for the node on this machine, but all other
+// programs take the cluster of a default client file. If those two differ, the choice is an error.
+func (opt *options) chooseCluster() (err error) {
+	isNamed := cmp.Or(opt.cluster, opt.file.Path, os.Getenv(clientfile.Variable), os.Getenv("DOOZER_URI")) != ""
+	opt.cluster, err = opt.file.Choose(opt.cluster, &opt.tls)
+	switch f := opt.file.File; {
+	case isNamed:
+	case errors.Is(err, clientfile.ErrRootOnly): // that file is for the node on this machine
+		opt.cluster, err = cli.DefaultAddr, nil
+	case err == nil && f != nil && !slices.Contains(f.Nodes, cli.DefaultAddr):
+		return cli.Usagef("the default client file is for %s, which may not be this machine's node: "+
+			"choose the cluster with -a %s, or with -client-file %s", f.Addr(), cli.DefaultAddr, f.Path)
+	}
+	return err
+}
+
+// chooseLogins decides whether the clients of a separate gateway have to log in. The gateway must not
+// lend its secret or its certificate to everyone, unless the command line says so. Without either, a
+// client that does not log in gets only what the cluster gives to everyone.
+func (opt *options) chooseLogins() error {
+	if opt.isUsersOnlySet {
+		return nil
+	}
+	secret, _ := opt.secrets()
+	opt.usersOnly = secret != ""
+	if !opt.usersOnly && opt.clusterTLS().Cert != "" && opt.server.ca == "" {
+		return cli.UsageError("everyone who reaches the port would use the cluster with the certificate of " +
+			"doozer-etcd: demand client certificates with -trusted-ca-file, or allow that with -users-only=false")
+	}
+	return nil
+}
+
 // clientConfig returns the settings of the connection to the cluster. The client keeps dialing, since
 // the gateway can start before its cluster.
 func (opt *options) clientConfig(log *slog.Logger) client.Config {
 	if opt.parent != nil {
 		return opt.parent.clientConfig(log)
 	}
-	return client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv)
+	return opt.file.Apply(client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv))
 }
 
 // secrets returns the secret that this program presents to the cluster, and during a rotation the
@@ -327,6 +369,15 @@ func (opt *options) secrets() (secret, old string) {
 		return uri.Secret, ""
 	}
 	return cfg.Secret, cfg.OldSecret
+}
+
+// clusterTLS returns the TLS files of the connections to the cluster.
+func (opt *options) clusterTLS() client.Files {
+	cfg := opt.clientConfig(nil)
+	if uri, err := cfg.ParseURI(opt.cluster); err == nil && uri.TLS != nil {
+		return *uri.TLS
+	}
+	return cfg.TLS
 }
 
 // program returns the texts of the help and the manual page.
@@ -342,14 +393,14 @@ func program() *cli.Program {
 		Usage: "[flags]",
 		About: about,
 		Topics: []cli.Topic{
-			flags("the cluster", "a", "tlsca", "tlscert", "tlskey", "dir", "durable"),
+			flags("the cluster", "a", "client-file", "tlsca", "tlscert", "tlskey", "dir", "durable"),
 			flags("etcd's clients", "l", "advertise", "users-only", "cert-file", "key-file", "trusted-ca-file",
 				"metrics", "watch-progress-notify-interval", "max-txn-ops",
 				"max-clients", "max-clients-host", "max-watches"),
 			flags("more", "check-secrets", "v", "version"),
 			importTopic(),
 			{Name: pathVerb, Title: "Files of keys", Text: aboutPath, Items: pathFlags("prefix")},
-			cli.Environment(""),
+			cli.Environment("", cli.Item{Name: clientfile.Variable, Text: "as -client-file"}),
 			cli.ExitStatus(nil, ""),
 		},
 	}
@@ -361,6 +412,6 @@ node runs it: see doozerd -etcd. You can also run any number of your own:
     doozer-etcd -a 10.0.0.1 -l 127.0.0.1:2379
     etcdctl --endpoints 127.0.0.1:2379 put /message hello
 
-Clients that log in have their user's permissions. Without -users-only, all
-others have those of the secret with which doozer-etcd was started.
+If doozer-etcd has a secret for the cluster, its clients have to log in, and
+have their user's permissions.
 `

@@ -66,6 +66,15 @@ func serve(ctx context.Context, opt *options, stderr io.Writer) error {
 	if err := secrets.FromFiles(stderr); err != nil {
 		return err
 	}
+	if err := opt.chooseCluster(); err != nil {
+		return err
+	}
+	if err := opt.chooseLogins(); err != nil {
+		return err
+	}
+	if opt.usersOnly && !opt.isUsersOnlySet {
+		log.Info("clients have to log in, because doozer-etcd has a secret; -users-only=false lends it to everyone")
+	}
 	return serveAndTell(ctx, opt, log, func(*server) { go reportReady(ctx, log) })
 }
 

@@ -58,11 +58,11 @@ func useCommand(text, user, role string, more ...string) error {
 
 func (s *authServer) AuthEnable(context.Context, *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
 	return nil, useInstead("to require logins, start the nodes with DOOZER_RWSECRET. " +
-		"If doozerd -etcd does not run doozer-etcd, start that with the secret, too, and with -users-only")
+		"If doozerd -etcd does not run doozer-etcd, start that with the secret, too")
 }
 
 func (s *authServer) AuthDisable(context.Context, *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
-	return nil, useInstead("to require no logins, start doozer-etcd without -users-only. " +
+	return nil, useInstead("to require no logins, start doozer-etcd with -users-only=false. " +
 		"With doozerd -etcd, start the nodes without secrets, or accept certificates with -etcdca")
 }
 

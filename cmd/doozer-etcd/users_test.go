@@ -22,6 +22,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/require"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -193,6 +194,64 @@ func TestWatchWithoutValidTokenIsCanceled(t *testing.T) {
 		assert.Equal(t, nil, stream.CloseSend())
 		_, err = stream.Recv()
 		require.ErrorIs(t, err, io.EOF)
+	}
+}
+
+// A separate gateway lends its secret or its certificate only if its command line says so.
+//
+// Promise: anonymous-etcd-clients
+func TestSeparateGatewayDemandsLogins(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	uri, _ := startGuarded(t)
+	for flags, want := range map[string]error{
+		"-a " + uri:                      rpctypes.ErrUserEmpty,
+		"-users-only -a " + uri:          rpctypes.ErrUserEmpty,
+		"-users-only=false -a " + uri:    nil,
+		"-a " + startNode(t):             nil,
+		"-users-only -a " + startNode(t): rpctypes.ErrUserEmpty,
+	} {
+		addr, err := testcluster.FreeAddr()
+		assert.Equal(t, nil, err)
+		ctx, stop := context.WithCancel(patientContext(t))
+		status := make(chan int)
+		go func() { status <- run(ctx, append(strings.Fields(flags), "-l", addr), io.Discard, t.Output()) }()
+		c := dialClient(t, addr)
+		_, err = c.Get(ctx, "/app/web")
+		assert.Equal(t, want, err, flags)
+		c.Close()
+		stop()
+		assert.Equal(t, 0, <-status)
+	}
+
+	const withCertificate = "-a db.invalid -tlsca ca.pem -tlscert own.pem -tlskey own.key "
+	for flags, isRefused := range map[string]bool{
+		"": true, "-users-only=false": false, "-cert-file a -key-file b -trusted-ca-file c": false,
+	} {
+		opt := new(options)
+		assert.Equal(t, nil, opt.parse(strings.Fields(withCertificate+flags)))
+		assert.Equal(t, isRefused, opt.chooseLogins() != nil, flags)
+	}
+}
+
+// A snapshot or a hash that lacks the hidden keys would look complete.
+func TestSnapshotNeedsAllKeys(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	uri, _ := startGuarded(t)
+	addr, _ := startWith(t, uri, &options{dir: "/etcd", usersOnly: true})
+	for _, c := range []struct {
+		name, password string
+		want           error
+	}{{"root", rootSecret, nil}, {"root", "the secret for reads", nil}, {"app", appSecret, rpctypes.ErrPermissionDenied}} {
+		user, err := logIn(t, c.name, c.password, addr)
+		assert.Equal(t, nil, err)
+		stream, err := user.Snapshot(ctx)
+		if err == nil {
+			_, err = io.ReadAll(stream)
+		}
+		assert.Equal(t, c.want, rpctypes.Error(err), c.name)
+		_, err = pb.NewMaintenanceClient(user.ActiveConnection()).HashKV(ctx, new(pb.HashKVRequest))
+		assert.Equal(t, c.want, rpctypes.Error(err), c.name)
 	}
 }
 

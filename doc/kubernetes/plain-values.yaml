@@ -8,4 +8,4 @@ stopDelaySeconds: 0  # Kubernetes before 1.30 refuses it
 etcd:
   enabled: true
   advertise: http://doozer-etcd:2379  # in any namespace
-  separate: {enabled: true, login: false}
+  separate: {enabled: true}

@@ -4,12 +4,10 @@
 package cli
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/version"
@@ -152,6 +150,3 @@ const DefaultAddr = "127.0.0.1:" + proto.DefaultPort
 
 // GiveUp is how long a program that does not wait for its cluster tries to reach a node.
 const GiveUp = 5 * time.Second
-
-// ClusterAddr returns the default of the flag -a, without regard to client files.
-func ClusterAddr() string { return cmp.Or(os.Getenv("DOOZER_URI"), DefaultAddr) }

@@ -44,8 +44,9 @@ func testPodsOfManifests(k *tools) {
 	c.keeps(3)
 
 	c.ready(gateway)
-	c.etcdctl("--endpoints=doozer-etcd:2379", "put", "/key", "kept")
-	c.etcdctl("--endpoints=doozer-etcd:2379", "snapshot", "save", c.dir+"/keys.db") // the server needs /tmp
+	const root = "--user=root:a-secret-for-writes"
+	c.etcdctl("--endpoints=doozer-etcd:2379", root, "put", "/key", "kept")
+	c.etcdctl("--endpoints=doozer-etcd:2379", root, "snapshot", "save", c.dir+"/keys.db") // the server needs /tmp
 	c.remove(gateway, all[1])
 	all[1] = c.begin(nodes, 1)
 	c.ready(all[1])

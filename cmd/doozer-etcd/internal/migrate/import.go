@@ -25,6 +25,10 @@ type Config struct {
 	DryRun   bool      // only print what would change
 	Replace  bool      // replace existing keys that did not come from this import
 	Finish   bool      // exit once the cluster equals the source, and let clients write
+	Public   bool      // copy the keys of a source with users even if IsOpen reports true
+
+	// IsOpen reports whether a client without a secret may read the keys in the cluster.
+	IsOpen func(context.Context) (bool, error)
 }
 
 // importer copies the keys of a source to a cluster.
@@ -75,8 +79,10 @@ func (im *importer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Warn early that etcd's users are not imported: gateways already serve the keys during the import.
-	if warning := left.warning(); warning != "" {
+	if err := im.checkProtection(ctx, left); err != nil {
+		return err
+	}
+	if warning := left.warning(); warning != "" { // the users have to exist before the programs move
 		im.log.Warn(warning)
 	}
 	if err := im.claim(ctx); err != nil {

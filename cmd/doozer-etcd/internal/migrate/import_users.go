@@ -14,8 +14,7 @@ import (
 )
 
 // accounts are the users and roles of a source. An import cannot copy them, because the cluster cannot
-// check etcd's hashes of passwords. The import warns of that, since the keys are unprotected without
-// users.
+// check etcd's hashes of passwords. The import names them, so that the operator creates them.
 type accounts struct {
 	users, roles []string
 	hidden       bool // the source requires a login, and refuses to list its users
@@ -40,10 +39,21 @@ func (a accounts) warning() string {
 	if len(left) == 0 {
 		return ""
 	}
-	return "the import does not copy etcd's " + strings.Join(left, " and ") +
-		`. Create them with "doozer user add", give the nodes a secret,` +
-		" and start a separate doozer-etcd with -users-only." +
-		" Otherwise each program that reaches its port can read and write all keys"
+	return "the import does not copy etcd's " + strings.Join(left, " and ") + `. Create them with "doozer user add"`
+}
+
+// checkProtection refuses to copy keys that have users in the source to a cluster in which everyone can
+// read them.
+func (im *importer) checkProtection(ctx context.Context, source accounts) error {
+	if im.cfg.Public || !source.hidden && len(source.users) == 0 {
+		return nil
+	}
+	isOpen, err := im.cfg.IsOpen(ctx)
+	if isOpen {
+		return cli.UsageError("etcd has users, but in this cluster everyone can read the keys: give the nodes " +
+			`a secret, and create the users with "doozer user add". To copy the keys anyway, use -public`)
+	}
+	return err
 }
 
 // listNames returns a text such as `2 users ["app" "root"]`.

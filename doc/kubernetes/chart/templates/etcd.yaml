@@ -53,7 +53,9 @@ spec:
             - -advertise={{ include "doozer.etcdURL" . }}
             - -metrics=:2381  # the probes have neither a login nor a certificate
             - -durable
-            {{- if and .Values.secrets.enabled $separate.login }}
+            {{- if not $separate.login }}
+            - -users-only=false
+            {{- else if and .Values.secrets.enabled (not .Values.secrets.optional) }}
             - -users-only
             {{- end }}
             {{- if include "doozer.hasTLS" $ }}

@@ -98,7 +98,7 @@ func newCluster(ctx context.Context, dir string, relayed bool) (*cluster, error)
 func (c *cluster) newServer(name string, host int, nodes, addr string) *program {
 	return &program{name: name, host: host, addr: addr, launch: func() (*testcluster.Process, error) {
 		cmd := exec.Command("doozer-etcd", "-a", nodes, "-tlsca", c.nodes.CA, "-l", addr,
-			"-watch-progress-notify-interval", "250ms")
+			"-watch-progress-notify-interval", "250ms", "-users-only=false")
 		login := "DOOZER_USER=" + c.nodes.User.Secret
 		if host == outside || host == 0 {
 			login = "DOOZER_RWSECRET=" + c.nodes.Admin.Secret

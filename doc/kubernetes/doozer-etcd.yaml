@@ -68,6 +68,7 @@ spec:
             - -advertise=http://doozer-etcd:2379
             - -metrics=:2381  # the probes have neither a login nor a certificate
             - -durable
+            - -users-only
           env:
             - {name: DOOZER_URI, value: "doozer-0.doozer:8046,doozer-1.doozer:8046,doozer-2.doozer:8046"}
             - name: DOOZER_RWSECRET

@@ -110,7 +110,7 @@ func TestCopiesPreferOpenReads(t *testing.T) {
 	} {
 		guard, err := access.New("rw", c.readers)
 		assert.Equal(t, nil, err)
-		addr := memcluster.StartNode(t, peer.Config{Secrets: guard}).Addr
+		addr := memcluster.StartNode(t, peer.Config{Secrets: guard.WithOpenReads()}).Addr
 		admin, err := client.Config{Secret: "rw"}.Dial(t.Context(), addr)
 		assert.Equal(t, nil, err)
 		defer admin.Close()

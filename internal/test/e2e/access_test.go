@@ -251,7 +251,7 @@ func TestGuardedBackup(t *testing.T) {
 		assert.Equal(t, "doozer-backup: "+c.errs+"\n", errs)
 	}
 	dir := t.TempDir()
-	b := startProgram(t, "doozer-backup", secrets("", "ro"), "the backup", "run", "-d", dir, "-a", uri(nodes[1:]...))
+	b := startProgram(t, "doozer-backup", secrets("", "ro"), "the backup", "run", "-partial", "-d", dir, "-a", uri(nodes[1:]...))
 	has := func(rev int64) {
 		t.Helper()
 		poll.UntilNil(t, "the backup has it", func() error {
@@ -278,7 +278,7 @@ func TestGuardedBackup(t *testing.T) {
 	again, _, status := runs(t, nil, "", "doozer-backup", "run", "-d", dir, "-a", nodes[0].addr)
 	assert.Equal(t, 127, status, again)
 	startProgram(t, "doozer-backup", secrets("rw", "ro"), "the reporting backup", "run", "-d", dir, "-a", nodes[0].addr,
-		"-report", report)
+		"-partial", "-report", report)
 	durable(t, nodes[0].c, set(t, nodes[0].c, "/three", client.Missing, "3"))
 
 	snap := dir + "/tree.snap"
@@ -288,7 +288,7 @@ func TestGuardedBackup(t *testing.T) {
 		assert.NotEqual(t, 0, status)
 		assert.T(t, strings.Contains(errs, "permission denied"), errs)
 		_, errs, status = runs(t, secrets("", "ro"), "", "doozer-backup", "snapshot", local, "-a", nodes[0].addr, "-o",
-			snap, "-force")
+			snap, "-force", "-partial")
 		assert.Equal(t, 0, status, errs)
 	}
 }

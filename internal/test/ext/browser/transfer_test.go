@@ -176,3 +176,19 @@ func TestBrowserUploads(t *testing.T) {
 	b.until(text("#file .notice"), "Uploaded key.der to /app/key.der.")
 	assert.Equal(t, "6 \x00\xff\r\n", w.value("/app/key.der"))
 }
+
+// A move takes a file out of another user's denial only on request.
+func TestBrowserRefusesToExposeFiles(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	w.set("/ctl/user/job", "read /app/**\nnone /app/keys")
+	w.set("/app/keys/tls", "private")
+	b := browseAsUser(t, w, "write /**", "#/app/keys")
+	b.press("Move")
+	b.typed(".confirm input", "/app/public\r")
+	b.untilSays(".preview", "This would expose a forbidden file: a user could read /app/public/tls")
+	b.press("Expose the files, and preview")
+	b.press("Move 1 file")
+	b.until("location.hash", "#/app/public")
+}

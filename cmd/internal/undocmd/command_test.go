@@ -391,11 +391,14 @@ func TestUndoOfSwap(t *testing.T) {
 }
 
 func TestLongDifferenceIsSummarized(t *testing.T) {
-	c := newCluster(t)
-	good := c.put(manyFiles(20, "/d", strings.Repeat("a line\n", 5000)))
-	c.put(manyFiles(20, "/d", "bad"))
-	_, err := c.command(nil).BackToRev(t.Context(), []string{"/d"}, good)
-	assert.Equal(t, nil, err)
-	assert.T(t, c.said.Len() < maxDiffBytes+1000, c.said.Len())
-	assert.T(t, strings.Contains(c.said.String(), "In total:\n    /d: 0 to restore, 20 to change, 0 to delete\n"))
+	var changes []undo.Change
+	for path, f := range manyFiles(20, "/d", strings.Repeat("a line\n", 5000)) {
+		changes = append(changes, undo.Change{
+			Path: path, Is: undo.File{Rev: 2, Value: []byte("bad")}, Want: undo.File{Rev: 1, Value: f.Value},
+		})
+	}
+	var shown strings.Builder
+	printShortened(&shown, changes, "to restore", DiffText)
+	assert.T(t, shown.Len() < maxDiffBytes+1000, shown.Len())
+	assert.T(t, strings.Contains(shown.String(), "In total:\n    /d: 0 to restore, 20 to change, 0 to delete\n"))
 }

@@ -40,9 +40,31 @@ func printDiffs(w io.Writer, changes []undo.Change) error {
 	return nil
 }
 
-// printOverview prints the differences, or a summary if they are too many or too long.
-// created is the phrase for files that are missing now.
+// printOverview shows the changes that a command is about to make. Values can be secrets, so only a
+// terminal gets them: any other writer is probably a log. created is the phrase for files that are missing
+// now.
 func printOverview(w io.Writer, changes []undo.Change, created string) {
+	describe := DiffText
+	if !cli.IsTerminal(w) {
+		describe = func(c undo.Change) string { return nameChange(c, created) }
+	}
+	printShortened(w, changes, created, describe)
+}
+
+// nameChange returns a line that says what happens to a file, without its values.
+func nameChange(c undo.Change, created string) string {
+	what := "to change"
+	switch {
+	case !c.Is.Exists():
+		what = created
+	case !c.Want.Exists():
+		what = "to delete"
+	}
+	return cli.PrintableText(what + ": " + c.Path + "\n")
+}
+
+// printShortened prints the description of each change, or a summary if they are too many or too long.
+func printShortened(w io.Writer, changes []undo.Change, created string, describe func(undo.Change) string) {
 	most := len(changes)
 	if most > maxDiffs {
 		most = someDiffs
@@ -50,7 +72,7 @@ func printOverview(w io.Writer, changes []undo.Change, created string) {
 	var texts []string
 	size := 0
 	for _, c := range changes[:most] {
-		text := DiffText(c)
+		text := describe(c)
 		if size += len(text); size > maxDiffBytes {
 			texts = texts[:min(len(texts), someDiffs)]
 			break

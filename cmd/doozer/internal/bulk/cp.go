@@ -34,8 +34,9 @@ var CpVerb = subcmd.Verb{
   the original's session, and cp names them.
 
 -delete promotes a directory: it makes <to> equal to <from>, as -delete does in
-"doozer import". It shows a diff, and prints the new revision. To write exactly
-what the preview has shown, give its revision to -r and -unchanged-since:
+"doozer import". It lists the changes, and prints the new revision. To write
+exactly what the preview has shown, give its revision to -r and
+-unchanged-since:
 
     $ doozer cp -delete -f -dry-run /staging /prod
     doozer: 2 files to write, 1 to delete, as of revision 23

@@ -27,7 +27,8 @@ var UndoVerb = subcmd.Verb{
 	Force:            "do not ask",
 	Brief:            "undo changes to files",
 	Help: `Undoes the last command at each file, directory or glob. Shows a diff, asks, and
-prints the new revision. Without a terminal, add -f.
+prints the new revision. Without a terminal, add -f: a log then gets the paths,
+and no values.
 
     $ doozer undo /config/title
     --- /config/title, revision 24

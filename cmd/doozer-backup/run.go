@@ -62,7 +62,7 @@ const reportDir = ctl.Backups + "/"
 
 func runVerb() verb {
 	return verb{
-		name: "run", args: "-d DIR", brief: "back up a cluster continuously",
+		name: "run", args: "-d DIR", brief: "back up a cluster continuously", overridable: "d",
 		help: `Writes a snapshot of the cluster to DIR, and then every change, until
 interrupted. "doozer-backup help disk" explains retention and disk faults.
 

@@ -71,6 +71,8 @@ type verb struct {
 	run action
 	// setup, if not nil, defines the verb's own flags, and returns the action to use instead of run.
 	setup func(fs *flag.FlagSet) action
+
+	overridable string // see cli.Verb.Overridable
 }
 
 // action executes a verb. The arguments do not include flags.
@@ -93,6 +95,7 @@ func (e *env) bindVerbs(ctx context.Context, verbs ...verb) (bound []*cli.Verb) 
 				}
 				return act(ctx, e, args)
 			},
+			Overridable: v.overridable,
 		})
 	}
 	return bound

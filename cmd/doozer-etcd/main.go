@@ -78,14 +78,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case len(args) > 0 && args[0] == importVerb:
 		p = importProgram()
 		if err = opt.parseImport(args[1:]); err == nil {
-			warnOfRepeats(stderr, new(options).importFlagSet(), args[1:])
 			err = importKeys(ctx, opt, stdout, redact.NewLog(stderr, "text", slog.LevelInfo))
 		}
 	default:
 		opt.logQueue = newLogQueue(stderr) // set up first, so that even a usage error cannot block on a stalled stderr
 		defer opt.logQueue.Flush()
 		stderr = opt.logQueue
-		warnOfRepeats(stderr, new(options).flagSet(), args)
 		if err = opt.parse(args); err == nil && opt.version {
 			_, err = fmt.Fprintln(stdout, "doozer-etcd", version.Long())
 		} else if err == nil && opt.unitFile != "" {
@@ -229,18 +227,10 @@ func parseFlags(fs *flag.FlagSet, args []string, mayBeEmpty ...string) error {
 	} else if err != nil {
 		return cli.Usagef("%v (%s -h lists all flags)", settings.ExplainFlag(err), fs.Name())
 	}
-	if err := settings.CheckValues(fs, mayBeEmpty...); err != nil {
+	if err := cmp.Or(settings.CheckValues(fs, mayBeEmpty...), settings.CheckRepeatsInArgs(fs, args)); err != nil {
 		return cli.UsageError(err.Error())
 	}
 	return nil
-}
-
-// warnOfRepeats warns if args gives a flag several different values, since only the last value takes
-// effect. It covers the flags for which a lost value is risky: see settings.Repeats.
-func warnOfRepeats(stderr io.Writer, fs *flag.FlagSet, args []string) {
-	for _, text := range settings.RepeatsInArgs(fs, args) {
-		cli.Warn(stderr, "doozer-etcd", text)
-	}
 }
 
 // parseOnlyFlags is like parseFlags, but rejects positional arguments.

@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/cmd/internal/cli"
 )
 
-func TestRepeatedGuardWarns(t *testing.T) {
+func TestRepeatedGuardIsRefused(t *testing.T) {
 	var out strings.Builder
-	run(t.Context(), strings.Fields("-check-secrets absent -check-secrets missing"), &out, &out)
+	status := run(t.Context(), strings.Fields("-check-secrets absent -check-secrets missing"), &out, &out)
+	assert.Equal(t, cli.ExitUsage, status)
 	assert.T(t, strings.Contains(out.String(), "-check-secrets is given more than once"), out.String())
 }

@@ -70,7 +70,6 @@ type options struct {
 	file     string             // the settings file (-config); "": none
 	values   map[string]string  // the flags' values, by flag name
 	empty    []settings.Setting // the settings file's ignored lines without a value
-	repeats  []string           // warnings about repeated settings
 
 	caKey        string        // the CA key with which the node issues its own certificate, or ""
 	certLifetime time.Duration // the validity period of a certificate issued with caKey

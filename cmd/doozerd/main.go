@@ -88,11 +88,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // runMode does what the options ask for, and returns the exit status. args is the command line from
 // which opt was parsed.
 func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io.Writer) int {
-	if opt.mode != modeServe && opt.mode != modeCheck { // runWithLog logs the warnings of these two modes
-		for _, text := range opt.repeats {
-			cli.Warn(stderr, "doozerd", text)
-		}
-	}
 	switch opt.mode {
 	case modeManual:
 		fmt.Fprint(stdout, opt.manual)
@@ -142,9 +137,6 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { log.Warn(text) }))
 	for _, s := range opt.empty {
 		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
-	}
-	for _, text := range opt.repeats {
-		log.Warn(text)
 	}
 	for _, text := range opt.doubtSizes() {
 		log.Warn(text)

@@ -47,8 +47,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		if !settings.Given(fs)["listen"] {
 			asked.peer.Addr = cmp.Or(os.Getenv(variables+"LISTEN"), os.Getenv(variables+"L"), asked.peer.Addr)
 		}
-		asked.repeats = settings.RepeatsInArgs(fs, args)
-		return asked, nil
+		return asked, settings.CheckRepeatsInArgs(fs, args)
 	}
 
 	places := settings.Places{Prefix: variables, Environ: os.Environ(), FileFlag: "config"}
@@ -98,12 +97,11 @@ func buildOptions(args []string) (*options, error) {
 	if err := settings.CheckValues(fs, settings.NodeNames(settings.EmptyIsValue)...); err != nil {
 		return nil, err
 	}
-	opt.repeats = settings.RepeatsInArgs(fs, args)
 	opt.given, opt.values = settings.Given(fs), make(map[string]string)
 	fs.VisitAll(func(f *flag.Flag) { opt.values[f.Name] = f.Value.String() })
 	var err error
 	opt.mode, err = chooseMode(fs)
-	return opt, cmp.Or(err, opt.validate())
+	return opt, cmp.Or(err, settings.CheckRepeatsInArgs(fs, args), opt.validate())
 }
 
 // keepSettings reads the settings file again at each SIGHUP, until end is called. Without such a

@@ -56,6 +56,9 @@ type Verb struct {
 	Flags     *flag.FlagSet
 	Run       func(args, command []string) error
 	Complete  Completer // completes the arguments; if nil, the shell offers local files
+
+	// Overridable names a flag whose last value counts, because a packaged unit gives it a default.
+	Overridable string
 }
 
 func (v *Verb) usage() string {
@@ -99,7 +102,7 @@ func (p *Program) Run(args []string) error {
 	if v == nil {
 		return p.suggestSearch(l.words[0])
 	}
-	if err := l.setFlags(v); err != nil {
+	if err := cmp.Or(l.setFlags(v), l.checkRepeats(v)); err != nil {
 		return err
 	}
 
@@ -110,7 +113,6 @@ func (p *Program) Run(args []string) error {
 		}
 		return UsageError("usage: " + p.Name + " " + v.usage())
 	}
-	l.warnOfRepeats()
 	return v.Run(args, l.command)
 }
 

@@ -173,14 +173,12 @@ func TestReport(t *testing.T) {
 	assert.T(t, !strings.Contains(out.String(), "SECRET"))
 }
 
-func TestRepeatedSelectionWarns(t *testing.T) {
-	for line, want := range map[string]string{
-		"-to a one -to=b --to c -size 2":  "prog: warning: -to is given more than once, and only its last value counts\n",
-		"one -to c -to c -size 1 -size 2": "",
-	} {
-		out, errs, err := run(line)
-		assert.Equal(t, nil, err, line)
-		assert.Equal(t, "one[] []2falsec", out, line)
-		assert.Equal(t, want, errs, line)
-	}
+func TestRepeatedSelectionIsRefused(t *testing.T) {
+	out, _, err := run("-to a one -to=b --to c -size 2")
+	assert.Equal(t, UsageError("-to is given more than once, but takes one value"), err)
+	assert.Equal(t, "", out)
+
+	out, errs, err := run("one -to c -to c -size 1 -size 2")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "one[] []2falsec", out+errs)
 }

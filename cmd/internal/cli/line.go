@@ -169,15 +169,18 @@ func (l *line) setFlags(v *Verb) error {
 	return nil
 }
 
-// warnOfRepeats warns of repeated flags whose earlier values are lost: see settings.Repeats.
-func (l *line) warnOfRepeats() {
-	given := make([]settings.Setting, len(l.flags))
-	for i, s := range l.flags {
-		given[i] = settings.Setting{Flag: s.name, Value: s.value}
+// checkRepeats refuses a repeated flag whose earlier value would be lost: see settings.CheckRepeats.
+func (l *line) checkRepeats(v *Verb) error {
+	var given []settings.Setting
+	for _, s := range l.flags {
+		if s.name != v.Overridable {
+			given = append(given, settings.Setting{Flag: s.name, Value: s.value})
+		}
 	}
-	for _, text := range settings.Repeats(given) {
-		Warn(l.p.Errs, l.p.Name, text)
+	if err := settings.CheckRepeats(given); err != nil {
+		return UsageError(err.Error())
 	}
+	return nil
 }
 
 // LookupVerb returns the verb with a name, or nil.

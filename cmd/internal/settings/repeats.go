@@ -4,13 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"slices"
 )
 
-// warnsIfRepeated reports whether a flag of one of the programs takes a single value, although a user
+// refusesRepeat reports whether a flag of one of the programs takes a single value, although a user
 // can expect a second value to add to the first. Flags whose values add, such as -check and -peers,
 // are not listed. Neither are plain settings such as -t, which scripts override on purpose.
-func warnsIfRepeated(name string) bool {
+func refusesRepeat(name string) bool {
 	switch name {
 	// these select files or changes
 	case "glob", "user", "change", "since", "until", "from", "to", "r", "rev", "at", "time",
@@ -18,34 +17,27 @@ func warnsIfRepeated(name string) bool {
 		"dns-user", "dns-dir", "prefer", "urls", // these select services or nodes
 		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // these are safety checks, or can contain one
 		"check-interval", "check-timeout", "check-failures", "check-start", // all health checks share these
-		"reload": // only the last -reload command runs
+		"reload": // the command of a template
 		return true
 	}
 	return false
 }
 
-// Repeats returns a warning for each flag that is given several times with different values, if a user
-// could wrongly expect all values to apply: see warnsIfRepeated. The warnings omit the values, which can
-// contain secrets.
-func Repeats(given []Setting) (warnings []string) {
-	latest := make(map[string]string)
+// CheckRepeats returns an error if a flag is given several times with different values, and a user could
+// expect all values to apply: see refusesRepeat. The error omits the values, which can contain secrets.
+func CheckRepeats(given []Setting) error {
+	values := make(map[string]string)
 	for _, s := range given {
-		earlier, isRepeated := latest[s.Flag]
-		latest[s.Flag] = s.Value
-		if !isRepeated || earlier == s.Value || !warnsIfRepeated(s.Flag) {
-			continue
+		if earlier, isRepeated := values[s.Flag]; isRepeated && earlier != s.Value && refusesRepeat(s.Flag) {
+			return fmt.Errorf("-%s is given more than once, but takes one value", s.Flag)
 		}
-		text := fmt.Sprintf("-%s is given more than once, and only its last value counts", s.Flag)
-		if !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
+		values[s.Flag] = s.Value
 	}
-	return warnings
+	return nil
 }
 
-// RepeatsInArgs returns warnings about repeated flags in args whose earlier values are lost. fs defines
-// the flags, and is not changed.
-func RepeatsInArgs(fs *flag.FlagSet, args []string) []string {
+// CheckRepeatsInArgs is CheckRepeats for a command line. fs defines the flags, and is not changed.
+func CheckRepeatsInArgs(fs *flag.FlagSet, args []string) error {
 	var given []Setting
 	recorder := new(flag.FlagSet)
 	recorder.SetOutput(io.Discard)
@@ -60,7 +52,7 @@ func RepeatsInArgs(fs *flag.FlagSet, args []string) []string {
 		})
 	})
 	_ = recorder.Parse(args) // the caller gets the same error from fs
-	return Repeats(given)
+	return CheckRepeats(given)
 }
 
 // IsSwitch reports whether a flag needs no value.

@@ -13,13 +13,13 @@ func TestRepeatsInArgs(t *testing.T) {
 	fs.Bool("check", false, "")
 	fs.String("dns-user", "", "")
 	fs.String("fill", "", "")
-	for line, warnings := range map[string]int{
-		"-check -dns-user a --dns-user=b -dns-user c": 1,
-		"-dns-user a -dns-user a":                     0,
-		"-fill 1 -fill 2":                             0,
-		"-fill -dns-user=a -dns-user=b":               0,
+	for line, isRefused := range map[string]bool{
+		"-check -dns-user a --dns-user=b -dns-user c": true,
+		"-dns-user a -dns-user a":                     false,
+		"-fill 1 -fill 2":                             false,
+		"-fill -dns-user=a -dns-user=b":               false,
 	} {
-		assert.Equal(t, warnings, len(RepeatsInArgs(fs, strings.Fields(line))), line)
+		assert.Equal(t, isRefused, CheckRepeatsInArgs(fs, strings.Fields(line)) != nil, line)
 	}
 	assert.Equal(t, 0, fs.NFlag())
 }

@@ -235,7 +235,7 @@ func (m *commandModel) checkCopied(j *copyJob, before writeLog, r runResult, wri
 	}
 
 	for _, file := range want.paths() {
-		mayKeepTTL := !j.has("-f") && j.since == 0 && tree[file].size == want[file].size
+		mayKeepTTL := !j.has("-f") && j.since == 0 && want[file].ttl > 0 && tree[file].size == want[file].size
 		m.require(tree[file] == want[file] || mayKeepTTL, previewRule, "%s is %v, not %v", file, tree[file], want[file])
 	}
 	if j.has("cp") && j.has("-f") && (j.has("-delete") || j.from != topDirOf(j.from)) {

@@ -185,13 +185,15 @@ func (m *commandModel) writeOneFile(user modelUser, file string) {
 	m.setFile(user, file, state)
 }
 
-// setFile runs put or rm. A put without a TTL keeps that of the file.
+// setFile runs put or rm.
 func (m *commandModel) setFile(user modelUser, file string, state fileState) {
 	line := commandLine{user, []string{"put", file, "-"}, valueOfSize(state.size)}
 	if state.ttl > 0 {
 		line = line.with("-ttl", state.ttl.String())
 	} else if !state.exists() {
 		line.args = []string{"rm", file}
+	} else if m.log.tree()[file].ttl > 0 {
+		line = line.with("-persistent")
 	}
 
 	r := m.run(line, faults{})

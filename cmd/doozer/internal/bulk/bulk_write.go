@@ -179,24 +179,33 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
 	return nil
 }
 
-// reportLives warns of files whose TTL or session will differ from the source's after the write.
-func (p *bulkWrite) reportLives() {
-	var temporary, lasting []string
+// checkLives returns an error if a file that lasts in the source would be deleted by its present TTL or
+// session after the write. With -n or -f, the user has chosen.
+func (p *bulkWrite) checkLives() error {
 	for _, f := range p.files {
-		switch old := p.target.Is[f.Path]; {
-		case f.EndsLifetime() && !p.Force, old.Session != "" && f.Session == "" && f.Lifetime == 0:
-			temporary = append(temporary, f.Path)
-		case f.Outcome == putfiles.Already && f.Lifetime != old.Lifetime:
-			lasting = append(lasting, f.Path)
+		switch {
+		case p.skip, p.Force:
+		case p.endsWithSession(f):
+			return subcmd.Mismatchf("%s belongs to a session, and would be deleted with it (-n or -f accepts that)", f.Path)
+		case f.EndsLifetime():
+			return subcmd.Mismatchf("%s has a TTL, and would be deleted when it expires (-f removes the TTL, -n keeps it)",
+				f.Path)
 		}
 	}
-	if len(temporary) > 0 {
-		p.Warn("%s will be deleted when a TTL or a session expires, such as %s (-f removes TTLs)",
-			subcmd.FilesText(len(temporary)), temporary[0])
-	}
-	if len(lasting) > 0 {
-		p.Report("these files already have the value, but a different TTL (-f overwrites it): %s", undocmd.ListText(lasting))
-	}
+	return nil
+}
+
+// endsWithSession reports whether a file lasts in the source, but belongs to a session in the tree.
+func (p *bulkWrite) endsWithSession(f *plannedFile) bool {
+	return p.target.Is[f.Path].Session != "" && f.Session == "" && f.Lifetime == 0
+}
+
+// reportLives names the files whose TTL or session will differ from the source's after the write.
+func (p *bulkWrite) reportLives() {
+	p.reportFiles("these files stay with their sessions, and end with them", p.endsWithSession)
+	p.reportFiles("these files already have the value, but a different TTL (-f overwrites it)", func(f *plannedFile) bool {
+		return f.Outcome == putfiles.Already && f.Lifetime != p.target.Is[f.Path].Lifetime
+	})
 }
 
 // planFiles finds the files to write, and all errors that do not depend on -f or on the user's
@@ -215,7 +224,11 @@ func (p *bulkWrite) preview(ctx context.Context) error {
 	}
 	reportLeftOut(p.Invocation, p.leftOut)
 	p.reportLives()
-	return newCommand(p.Invocation).Preview(ctx, p.target, &p.plan)
+	cmd := newCommand(p.Invocation)
+	if len(p.plan.Conflicts) == 0 { // a conflict would be the first error, and Preview reports it
+		cmd.ReportFailure(p.checkLives())
+	}
+	return cmd.Preview(ctx, p.target, &p.plan)
 }
 
 // writeFiles writes all files, in one transaction if they fit, and reports the outcomes. It finds
@@ -234,6 +247,9 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	disks, err := p.BeginDiskWait(ctx)
 	if err == nil {
 		err = cmp.Or(p.planFiles(ctx), undocmd.ConflictError(&p.plan, "-f"))
+	}
+	if err == nil {
+		err = p.checkLives()
 	}
 	if err == nil && len(p.plan.Changes) > 0 {
 		w, err = cmd.NewWriter(ctx, p.mark, p.target)

@@ -42,7 +42,8 @@ var ImportVerb = subcmd.Verb{
 - Nothing is written if the input is invalid, or if a file exists with another
   value and neither -f nor -n is given. An interrupted import can be repeated.
 - Without -f, not even a concurrent write is overwritten. With -f, a file gets
-  the TTL of the source, or none.
+  the TTL of the source, or none. A file that would keep a TTL which the source
+  lacks needs -f or -n.
 - -dry-run prints the diff of the same command line, and says if it would
   fail.
 - Standard error gets the "doozer undo" for this import, which includes the
@@ -52,22 +53,25 @@ var ImportVerb = subcmd.Verb{
 - An exported ephemeral file is skipped if its session does not exist, or if it
   is a place in a lock or an election.
 - .git, .hg, .svn, .bzr and .jj are skipped.
-- Invalid JSON or YAML, or a repeated key, gets a warning. -strict-all refuses
-  all three, and -strict invalid JSON.
+- Invalid JSON or YAML, or a repeated key, replaces a valid text only with
+  -force-invalid. In other files it gets a warning: -strict-all refuses all
+  three, and -strict invalid JSON.
+- Empty input may be a failed export, and is refused without -force-empty.
 - A symbolic link is copied as its target. The target must be inside the
   directory or tracked by the same git repository, so that a link cannot publish
   a local secret. The source directory itself may be any link.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
 To keep <path> in sync with a source such as a git checkout, add -delete,
--unchanged-since or both. import then shows a diff, and prints the revision for
-the next -unchanged-since. See "doozer help doc/guide-configuration.md".
+-unchanged-since or both. import then lists the changes, and prints the revision
+for the next -unchanged-since. See "doozer help doc/guide-configuration.md".
 
     $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
     24
 
 With these flags:
 
+- Values appear only on a terminal, or with -dry-run. A log gets the paths.
 - -delete refuses /, and spares session files and files that you cannot see.
 - An empty directory may be a failed checkout, and deletes nothing without
   -force-empty. A .gitkeep confirms an empty subdirectory.
@@ -81,7 +85,7 @@ With these flags:
 - Each file gets the TTL of the source, or loses its own.
 - An import of several transactions says so first, and deletes last.
 - Exit status 5: a file has changed since that revision. 65: the source may be
-  incomplete, or -strict or -strict-all found an error.
+  incomplete, or has an invalid text.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var im importer
@@ -89,6 +93,7 @@ With these flags:
 		flags.StringVar(&im.dirValue, "dir-value", "",
 			"if a directory has a value, write it to a file with this `name`")
 		im.texts.AddFlags(flags)
+		flags.BoolVar(&im.forceInvalid, "force-invalid", false, "let broken JSON or YAML replace a valid text")
 		im.addPushFlags(flags)
 		return im.importFiles
 	},
@@ -103,7 +108,8 @@ type importer struct {
 	caveat   string // a warning that the source may be incomplete
 	texts    subcmd.TextCheck
 
-	forceEmpty   bool              // -force-empty: -delete accepts an empty source or subdirectory
+	forceInvalid bool              // -force-invalid; -f cannot stand for it, because a script has that in every import
+	forceEmpty   bool              // -force-empty: an empty source or subdirectory is accepted
 	trustLines   bool              // -trust-lines: -delete accepts JSON lines as the source
 	hasNoEnd     bool              // the source's format has no end marker that would reveal truncation
 	emptyFolders map[string]string // the empty local subdirectories, by their paths in the tree
@@ -173,6 +179,9 @@ func (im *importer) checkTexts(ctx context.Context) error {
 	for i, f := range im.files {
 		texts[i] = subcmd.Text{Path: f.Path, Value: f.Value}
 	}
+	if !im.forceInvalid && !im.skip {
+		im.texts.ForceFlag = "-force-invalid"
+	}
 	return im.texts.Check(ctx, im.Invocation, texts...)
 }
 
@@ -185,8 +194,8 @@ func (im *importer) readDump(in io.ReadCloser, name string) error {
 	if err != nil {
 		return err
 	}
-	if !contents.HasText { // only warn, since an empty tree or a filter can also produce empty input
-		contents.Caveat = name + " is empty: has the export failed?"
+	if !contents.HasText && !im.forceEmpty && !im.deletes { // for -delete, see checkComplete
+		return validate.Errorf("%s is empty: has the export failed? (-force-empty accepts that)", name)
 	}
 	im.takeContents(contents)
 	return nil

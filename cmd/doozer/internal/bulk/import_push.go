@@ -16,15 +16,14 @@ import (
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	im.pushFlags.add(flags, "delete the files below <path> that the source lacks",
 		"the revision that the last push has printed, or 0 for the first")
-	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete delete all files of an empty source or subdirectory")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false,
+		"accept empty input, and let -delete delete all files of an empty source or subdirectory")
 	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
 }
 
 // checkPushFlags rejects flags and targets that are invalid whatever the source contains.
 func (im *importer) checkPushFlags() error {
 	switch {
-	case im.forceEmpty && !im.deletes:
-		return subcmd.UsageError("-force-empty needs -delete")
 	case im.trustLines && !im.deletes:
 		return subcmd.UsageError("-trust-lines needs -delete")
 	case im.deletes && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset

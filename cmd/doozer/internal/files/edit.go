@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/text/editcheck"
 	"github.com/ha/doozer/proto"
@@ -23,6 +25,7 @@ import (
 // EditVerb is "doozer edit".
 var EditVerb = subcmd.Verb{
 	Name: "edit", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true, CleansUpOnSignal: true,
+	Force: "write an empty or broken text without asking",
 	Brief: "change a file in your editor",
 	Help: `Opens the file in EDITOR, or else in VISUAL or vi. Writes the text by
 compare-and-set, and prints the new revision. A missing file is created.
@@ -32,22 +35,38 @@ compare-and-set, and prints the new revision. A missing file is created.
 
 - Nothing is written if the text is unchanged, or the editor fails.
 - doozer asks first if the text is now empty, or is JSON or YAML with an error
-  or a repeated key. Without a terminal, doozer warns and writes.
+  or a repeated key. Without a terminal, such a text needs -f.
+- A file with a TTL needs -keep-ttl to stay temporary, or -persistent to last.
 - After any error, your changes stay in a local file, which the message names.
 - If the value had no final newline, one that the editor adds is removed.
 - -t limits the read and the write, not the editor.
 - Exit status 1: you declined. 5: the file was written or deleted meanwhile.
+  64: the file has a TTL. 65: the text was refused.
 `,
-	Run: editFile,
+	Setup: func(flags *flag.FlagSet) subcmd.Action {
+		var e editing
+		flags.BoolVar(&e.keepsTTL, "keep-ttl", false, "keep the file's TTL, which starts again")
+		flags.BoolVar(&e.isPersistent, "persistent", false, persistentHelp)
+		return e.editFile
+	},
 }
 
-func editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+// editing has the flags of edit.
+type editing struct{ keepsTTL, isPersistent bool }
+
+func (e *editing) editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	path := args[0]
 	editor := strings.TrimSpace(cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL")))
 	if editor == "" && !cli.IsTerminal(inv.In) {
 		return subcmd.UsageError("edit needs a terminal, or EDITOR; to write standard input, use: doozer put <path> -")
 	}
+	if e.keepsTTL && e.isPersistent {
+		return subcmd.UsageError("-keep-ttl and -persistent do not go together")
+	}
 	old, rev, err := inv.Client.Get(ctx, path)
+	if err == nil && !e.keepsTTL && !e.isPersistent {
+		err = checkNoTTL(ctx, inv, path, "-keep-ttl")
+	}
 	if err != nil {
 		return err
 	}
@@ -73,7 +92,7 @@ func editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 		err = fmt.Errorf("edit %s: nothing was written: %w", path, err)
 	case isChanged:
 		if err = confirmEdit(inv, path, old, text); err == nil {
-			err = writeEdited(inv, path, rev, text)
+			err = e.writeEdited(inv, path, rev, text)
 		}
 	default:
 		inv.Report("%s is unchanged: nothing was written", path)
@@ -124,20 +143,19 @@ func trimAddedLineEnd(old, text []byte) []byte {
 	return trimmed
 }
 
-// confirmEdit warns of an edit that is probably a mistake. On a terminal it returns an error unless
-// the user wants it.
+// confirmEdit returns an error for an edit that is probably a mistake, unless the user wants it.
 func confirmEdit(inv *subcmd.Invocation, path string, old, text []byte) error {
 	found := editcheck.Check(path, old, text)
 	if found.Notice != "" {
 		inv.Report("%s: %s", path, found.Notice)
 	}
-	if found.Text == "" {
+	if found.Text == "" || inv.Force {
 		return nil
+	}
+	if !cli.IsTerminal(inv.In) || !cli.IsTerminal(inv.Errs) { // nobody could see or answer a prompt
+		return validate.Errorf("edit %s: nothing was written: %s (-f writes it anyway)", path, found.Text)
 	}
 	inv.Warn("%s: %s", path, found.Text)
-	if !cli.IsTerminal(inv.In) || !cli.IsTerminal(inv.Errs) { // nobody could see or answer a prompt
-		return nil
-	}
 	return inv.Confirm(inv.Life, "Write it anyway?", "edit "+path+": nothing was written")
 }
 
@@ -159,12 +177,18 @@ func runEditor(inv *subcmd.Invocation, editor, file string) error {
 }
 
 // writeEdited connects again, and writes a file if it still has the revision rev.
-func writeEdited(inv *subcmd.Invocation, path string, rev int64, text []byte) error {
+func (e *editing) writeEdited(inv *subcmd.Invocation, path string, rev int64, text []byte) error {
 	ctx, cancel := inv.WithTimeLimit()
 	defer cancel()
 	err := inv.Connect(ctx, false)
-	if err == nil { // without the check, the write would bring back a deleted file
-		rev, err = inv.Writer().Commit(ctx, new(client.Txn).Check(path, rev).Set(path, rev, text))
+	txn := new(client.Txn).Check(path, rev) // without the check, the write would bring back a deleted file
+	if e.isPersistent {
+		txn.SetPersistent(path, rev, text)
+	} else {
+		txn.Set(path, rev, text)
+	}
+	if err == nil {
+		rev, err = inv.Writer().Commit(ctx, txn)
 	}
 	switch {
 	case errors.Is(err, client.ErrRevMismatch):

@@ -1,13 +1,11 @@
 package files
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -17,9 +15,12 @@ import (
 	"github.com/ha/doozer/internal/undo"
 )
 
+const replaceHelp = "let empty input, or broken JSON or YAML, replace the value"
+
 // PutVerb is "doozer put".
 var PutVerb = subcmd.Verb{
 	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true,
+	Force: replaceHelp,
 	Brief: "write a value to a file",
 	Help: `Writes the value unconditionally, and prints the new revision. The value - means
 standard input. For compare-and-set, use "doozer set".
@@ -28,16 +29,20 @@ standard input. For compare-and-set, use "doozer set".
     19
 
 - Missing directories are created. No newline is added.
-- Without -ttl, an existing TTL starts again. set-persistent in "doozer txn"
-  removes it.
+- A file with a TTL needs -ttl to stay temporary, or -persistent to last.
+  "doozer touch" starts its TTL again.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".
-- An empty value gets a warning, as does a broken .json, .yaml or .yml file.
-  -strict and -strict-all also refuse an empty value, with exit status 65.
+- Without -f, empty input replaces no value, since the command before may have
+  failed. To empty a file, use the value '', or </dev/null.
+- Without -f, broken JSON or YAML does not replace a text that parses. A new
+  .json, .yaml or .yml file gets a warning.
+- -strict and -strict-all refuse each empty value, and check new files too.
   Without them, YAML above 32 KiB is not checked.
+- Exit status 65: the value was refused. 64: the file has a TTL.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		w := newValueWrite(fs)
-		w.addTTLFlag(fs)
+		w.addLifetimeFlags(fs)
 		return w.put
 	},
 }
@@ -51,11 +56,12 @@ var SetVerb = subcmd.Verb{
 	Compares: true,
 	Formats:  "json",
 	Durable:  true,
+	Force:    replaceHelp,
 	Brief:    "compare-and-set, from standard input",
 	Hint:     "doozer put <path> <value> writes a file without a revision",
 	Help: `Writes standard input to the file if its revision is at most <rev>, and prints
 the new revision. With 0 the file must not exist; -1 matches any revision.
-Directories, TTLs and the strict flags work as in "doozer put".
+Directories, TTLs and the checks of the value work as in "doozer put".
 
     $ echo "hello, world" | doozer set /message 0
     17
@@ -64,7 +70,7 @@ Directories, TTLs and the strict flags work as in "doozer put".
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		w := newValueWrite(fs)
-		w.addTTLFlag(fs)
+		w.addLifetimeFlags(fs)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 			return w.setFromStdin(ctx, inv, args[0], *inv.Rev)
 		}
@@ -161,7 +167,7 @@ func touchFile(ctx context.Context, inv *subcmd.Invocation, args []string) error
 	for {
 		value, rev, err := inv.Client.Get(ctx, args[0])
 		if err == nil {
-			err = writeValue(ctx, inv, args[0], rev, value, 0)
+			err = new(valueWrite).write(ctx, inv, args[0], rev, value)
 			if errors.Is(err, client.ErrRevMismatch) {
 				continue
 			}
@@ -267,90 +273,4 @@ func countFilesBelow(ctx context.Context, inv *subcmd.Invocation, dir string) (*
 
 	all, err := inv.Client.Search(ctx, client.Search{Glob: dir + "/**", Count: true, NoFiles: true, NoValues: true})
 	return all, subcmd.NameRequest("deldir "+dir, err)
-}
-
-// valueWrite has the flags of put, set and add.
-type valueWrite struct {
-	ttl   time.Duration // -ttl, or 0 if it was not given
-	texts subcmd.TextCheck
-}
-
-func newValueWrite(fs *flag.FlagSet) *valueWrite {
-	w := new(valueWrite)
-	w.texts.AddFlags(fs)
-	return w
-}
-
-func (w *valueWrite) addTTLFlag(fs *flag.FlagSet) {
-	fs.Var(subcmd.LimitFlag(&w.ttl), "ttl", "the TTL: delete the file after this `time` without a write, as in 90 or 10m")
-}
-
-func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []string) (err error) {
-	value, isPiped := []byte(args[1]), args[1] == "-" && !endsWithPlainDash(inv.Line)
-	if isPiped {
-		if value, err = inv.ReadBody(ctx); err != nil {
-			return err
-		}
-		w.warnOfNoInput(inv, value)
-	} else if !w.refusesBlank() {
-		inv.WarnOfNoValue(args[1])
-	}
-	return w.checkAndWrite(ctx, inv, args[0], client.Clobber, value)
-}
-
-// endsWithPlainDash reports whether a command line ends with "-- -", where the dash is a value, and
-// not standard input.
-func endsWithPlainDash(line []string) bool {
-	return len(line) >= 2 && line[len(line)-2] == "--" && line[len(line)-1] == "-"
-}
-
-// setFromStdin reads a value from standard input, validates it, and writes it to path.
-func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
-	body, err := inv.ReadBody(ctx)
-	if err != nil {
-		return err
-	}
-	err = w.checkAndWrite(ctx, inv, path, rev, body)
-	if err == nil && rev > 0 { // warn only if the write replaces a value that the user has read
-		w.warnOfNoInput(inv, body)
-	}
-	return err
-}
-
-func (w *valueWrite) warnOfNoInput(inv *subcmd.Invocation, input []byte) {
-	if isBlank(input) && !w.refusesBlank() {
-		inv.Warn("standard input is empty: has the command before failed? (-strict refuses that)")
-	}
-}
-
-// checkAndWrite validates a value as -strict and -strict-all require, and then writes it.
-func (w *valueWrite) checkAndWrite(
-	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte,
-) error {
-	if w.refusesBlank() && isBlank(value) { // a separate check, since a blank value is valid YAML
-		return validate.Error("nothing was written: the value is empty")
-	}
-	if err := w.texts.Check(ctx, inv, subcmd.Text{Path: path, Value: value}); err != nil {
-		return fmt.Errorf("nothing was written: %w", err)
-	}
-	return writeValue(ctx, inv, path, rev, value, w.ttl)
-}
-
-func (w *valueWrite) refusesBlank() bool { return w.texts.Strict || w.texts.StrictAll }
-
-func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
-
-// writeValue writes a file, and prints the new revision. A ttl of 0 sets none.
-func writeValue(
-	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte, ttl time.Duration,
-) (err error) {
-	if ttl > 0 {
-		rev, err = inv.Writer().SetFor(ctx, path, rev, value, ttl)
-	} else {
-		rev, err = inv.Writer().Set(ctx, path, rev, value)
-	}
-	if err != nil {
-		return err
-	}
-	return inv.PrintRev(path, rev)
 }

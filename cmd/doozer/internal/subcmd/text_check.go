@@ -1,9 +1,13 @@
 package subcmd
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
+	"path"
+	"slices"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
@@ -15,6 +19,10 @@ import (
 type TextCheck struct {
 	Strict    bool // invalid JSON is an error
 	StrictAll bool // invalid JSON, invalid YAML and repeated keys are errors
+
+	// ForceFlag, if not empty, makes it an error to replace a text that parses by one that does not. It names
+	// the flag that allows that.
+	ForceFlag string
 }
 
 // Text is a value that is going to be written.
@@ -30,7 +38,8 @@ func (c *TextCheck) AddFlags(fs *flag.FlagSet) {
 		"JSON may have comments or a BOM if the stored value has them")
 }
 
-// Check warns of broken JSON and YAML files, or returns as an error what the flags refuse.
+// Check returns an error for broken JSON and YAML that would replace a valid text, or that the flags
+// refuse. It warns of other broken files, which may be templates.
 func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) error {
 	problems, unchecked := c.findProblems(texts)
 	if c.StrictAll && !c.Strict {
@@ -39,14 +48,23 @@ func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) e
 		}
 	}
 
+	damages, err := c.findDamages(ctx, inv.Client, texts, problems)
+	if err != nil {
+		return err
+	}
+
 	var refused, invalidJSON, others validate.Problems
 	for i, problem := range problems {
-		if problem == nil {
+		if damages[i] != "" {
+			refused.Add(validate.Errorf("%s has a valid text, and %s (%s replaces it anyway)",
+				texts[i].Path, damages[i], c.ForceFlag))
+		}
+		if problem == nil || damages[i] != "" {
 			continue
 		}
 		err := validate.Errorf("%s %v", texts[i].Path, problem)
 		switch isJSON := problem.Kind == editcheck.InvalidJSON; {
-		case c.StrictAll, c.Strict && isJSON:
+		case c.refuses(problem):
 			refused.Add(err)
 		case isJSON:
 			invalidJSON.Add(err)
@@ -65,6 +83,52 @@ func (c *TextCheck) Check(ctx context.Context, inv *Invocation, texts ...Text) e
 			FilesText(unchecked), c.yamlBudget(texts)>>10)
 	}
 	return refused.Err()
+}
+
+// refuses reports whether -strict or -strict-all makes a problem an error.
+func (c *TextCheck) refuses(p *editcheck.Problem) bool {
+	return c.StrictAll || c.Strict && p.Kind == editcheck.InvalidJSON
+}
+
+// findDamages returns, for each text that would break a valid stored value, what is wrong with it. It
+// reads only the files whose new text has a problem that the flags do not refuse anyway.
+func (c *TextCheck) findDamages(
+	ctx context.Context, cl *client.Client, texts []Text, problems []*editcheck.Problem,
+) ([]string, error) {
+	damages := make([]string, len(texts))
+	if c.ForceFlag == "" {
+		return damages, nil
+	}
+	var doubtful []int
+	for i, t := range texts {
+		if problems[i] != nil && !c.refuses(problems[i]) || isBrokenUnnamedJSON(t) {
+			doubtful = append(doubtful, i)
+		}
+	}
+	return damages, undo.ForEach(len(doubtful), func(n int) error {
+		i := doubtful[n]
+		stored, _, err := cl.Get(ctx, texts[i].Path)
+		if err != nil && !HasNoValue(err) {
+			return err
+		}
+		if len(bytes.TrimSpace(stored)) > 0 && (problems[i] != nil || json.Valid(stored)) {
+			damages[i] = editcheck.Check(texts[i].Path, stored, texts[i].Value).Text
+		}
+		return nil
+	})
+}
+
+// isBrokenUnnamedJSON reports whether a file without an extension begins like JSON, and does not parse.
+func isBrokenUnnamedJSON(t Text) bool {
+	text := bytes.TrimSpace(t.Value)
+	return path.Ext(t.Path) == "" && len(text) > 0 && (text[0] == '{' || text[0] == '[') && !json.Valid(text)
+}
+
+// HasNoValue reports whether a read has failed because the path has no value that the user can see. A check
+// before a write then passes, and the write reports its own error.
+func HasNoValue(err error) bool {
+	return slices.ContainsFunc([]error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission},
+		func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // maxUnaskedYAML is the largest single YAML value that is validated without -strict or -strict-all. It
@@ -107,10 +171,8 @@ func allowStoredDialects(ctx context.Context, c *client.Client, texts []Text, pr
 			return nil
 		}
 		stored, _, err := c.Get(ctx, texts[i].Path)
-		for _, noValue := range []error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission} {
-			if errors.Is(err, noValue) {
-				return nil
-			}
+		if HasNoValue(err) {
+			return nil
 		}
 		problems[i] = editcheck.CheckJSONLike(stored, texts[i].Value)
 		return err

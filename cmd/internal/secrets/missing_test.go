@@ -21,7 +21,7 @@ func TestMissing(t *testing.T) {
 		addr, rw, ro string
 		want         string
 	}{
-		{get, "", "", "", "DOOZER_RWSECRET is not set; DOOZER_ROSECRET is enough for reads"},
+		{get, "", "", "", "DOOZER_RWSECRET is not set; DOOZER_USER or DOOZER_ROSECRET is enough for reads"},
 		{get, "127.0.0.1", "", "ro", "DOOZER_RWSECRET is not set: DOOZER_ROSECRET only allows reads"},
 		{get, withSecret, "", "", "sk in the address is the read-only secret: this needs the read-write secret"},
 		{access, withSecret, "rw", "", "sk in the address is not a secret of this cluster"},

@@ -131,5 +131,6 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 	case getenv(secretenv.ROVariable) != "":
 		return secretenv.RWVariable + " is not set: " + secretenv.ROVariable + " only allows reads"
 	}
-	return secretenv.RWVariable + " is not set; " + secretenv.ROVariable + " is enough for reads"
+	return secretenv.RWVariable + " is not set; " + secretenv.UserVariable + " or " + secretenv.ROVariable +
+		" is enough for reads"
 }

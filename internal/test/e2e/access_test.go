@@ -243,7 +243,7 @@ func TestGuardedBackup(t *testing.T) {
 		env  []string
 		errs string
 	}{
-		{nil, "get /ctl/name: permission denied (DOOZER_RWSECRET is not set; DOOZER_ROSECRET is enough for reads)"},
+		{nil, "get /ctl/name: permission denied (DOOZER_RWSECRET is not set; DOOZER_USER or DOOZER_ROSECRET is enough for reads)"},
 		{secrets("no", ""), "access: permission denied (DOOZER_RWSECRET is not a secret of this cluster)"},
 	} {
 		_, errs, status := runs(t, c.env, "", "doozer-backup", "run", "-d", t.TempDir(), "-a", uri(nodes...))

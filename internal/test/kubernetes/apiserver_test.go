@@ -28,6 +28,9 @@ const (
 
 	// testdata is the path from there to this package's fixtures.
 	testdata = "../../internal/test/kubernetes/testdata/"
+
+	// renderChart begins a command line of helm that renders the chart without a cluster.
+	renderChart = "template doozer chart --set tls.enabled=false "
 )
 
 // patience limits each wait. It ends long before Go ends the test, so that logs are printed.

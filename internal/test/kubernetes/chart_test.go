@@ -22,7 +22,7 @@ func TestBadValues(t *testing.T) {
 	k := newOfflineTools(t)
 	testenv.SkipIfShort(t)
 	k.helm("lint --strict chart")
-	policy := k.helm("template doozer chart --set admissionPolicy=true,settings.data-dir=/journal/data," +
+	policy := k.helm(renderChart + "--set admissionPolicy=true,settings.data-dir=/journal/data," +
 		"settings.listen=0.0.0.0:8046,settings.http=:8080,settings.peers=doozer-0.doozer.prod") // these work
 	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes.md#change-the-number-of-nodes"), policy)
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
@@ -49,7 +49,6 @@ func TestBadValues(t *testing.T) {
 		"fullnameOverride=" + strings.Repeat("d", 53): "set fullnameOverride",
 		ownTLS + "secrets.enabled=false,secrets.existingSecret=own": "secrets.existingSecret needs secrets.enabled",
 		"secrets.optional=true":                                "secrets.optional needs secrets.existingSecret",
-		"secrets.existingSecret=own":                           "tls.enabled is not set",
 		"tls.enabled=false,tls.existingSecret=own":             "tls.existingSecret needs tls.enabled",
 		"tls.enabled=true,tls.clients=true":                    "tls.clients needs tls.existingSecret",
 		"etcd.enabled=true,etcd.certificates=true":             "etcd.certificates needs tls.clients",
@@ -71,9 +70,9 @@ func TestBadValues(t *testing.T) {
 		"etcd.enabled=true,etcd.separate.login=false":          "needs etcd.separate.enabled",
 		ownTLS + "tls.clients=true,prometheus.enabled=true":    "needs prometheus.clientSecret",
 	} {
-		k.helmRefuses("template doozer chart --set "+values, cause)
+		k.helmRefuses(renderChart+"--set "+values, cause)
 	}
-	k.helmRefuses("template doozer chart -f "+testdata+"platform.yaml --set etcd.separate.digest=",
+	k.helmRefuses(renderChart+"-f "+testdata+"platform.yaml --set etcd.separate.digest=",
 		"needs etcd.separate.digest")
 }
 
@@ -87,7 +86,7 @@ func TestNetworkPolicySwitch(t *testing.T) {
 		"networkPolicy.enabled=true" + closed:  {hasPolicy: true},
 		"networkPolicy.enabled=false" + closed: {warns: true},
 	} {
-		out := k.helm("install doozer chart --dry-run=client --set " + values)
+		out := k.helm("install doozer chart --dry-run=client --set tls.enabled=true," + values)
 		assert.Equal(t, want.hasPolicy, strings.Contains(out, "kind: NetworkPolicy"), values)
 		assert.Equal(t, want.warns, strings.Contains(out, "every pod can connect"), values)
 	}
@@ -246,7 +245,7 @@ func testRollbackToIdle(k *tools) {
 	node := k.objects()[nodes].Spec.Template.Spec.Containers[0]
 	assert.T(k.t, node.Image == "doozer:latest" && len(node.Args) == 0, node)
 	k.helm("upgrade doozer chart")
-	assert.T(k.t, !strings.Contains(k.helm("template doozer chart --set idle=true"), "IdleRevision"))
+	assert.T(k.t, !strings.Contains(k.helm(renderChart+"--set idle=true"), "IdleRevision"))
 }
 
 // testRefusedReleases checks the rules that depend on what the server has.

@@ -28,11 +28,12 @@ func TestGeneratedManifests(t *testing.T) {
 		"doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
 }
 
-// Without a cluster to look at, a new release is protected. It gets no time for its bootstrap, because
-// each rendering would renew that.
+// Without a cluster to look at, the chart does not guess whether it has TLS. A release gets no time for
+// its bootstrap, because each rendering would renew that.
 func TestRenderedChartIsProtected(t *testing.T) {
 	k := newOfflineTools(t)
-	for _, flags := range []string{"", " --set secrets.existingSecret=own,tls.existingSecret=own"} {
+	k.helmRefuses("template doozer chart", "tls.enabled is not set")
+	for _, flags := range []string{" --set tls.enabled=true", " --set secrets.existingSecret=own,tls.existingSecret=own"} {
 		text := k.helm("template doozer chart" + flags)
 		assert.T(t, strings.Contains(text, "DOOZERD_BOOTSTRAP_ONCE") && strings.Contains(text, "DOOZERD_TLSCERT"), text)
 		assert.T(t, !strings.Contains(text, "kind: ConfigMap"), text)
@@ -48,7 +49,7 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 		asArgoCD + "1.33.4-gke.100": "initialDelaySeconds: 35",
 		asArgoCD + "1.34.0-eks-1":   "minReadySeconds: 35",
 	} {
-		text := newOfflineTools(t).helm("template doozer chart --set etcd.enabled=true " + flags)
+		text := newOfflineTools(t).helm(renderChart + "--set etcd.enabled=true " + flags)
 		for _, want := range []string{`"/readyz?links&memory&etcd"`, wait, "preStop: {sleep: {seconds: 5}}"} {
 			assert.T(t, strings.Contains(text, want), flags, want)
 		}
@@ -58,13 +59,13 @@ func TestChartWaitsForNewAddresses(t *testing.T) {
 
 // An idle pod has no port, so a liveness probe would end it during a restore.
 func TestIdlePodsAreNotRestarted(t *testing.T) {
-	text := newOfflineTools(t).helm("template doozer chart --set idle=true,backup=null") // as with --reuse-values
+	text := newOfflineTools(t).helm(renderChart + "--set idle=true,backup=null") // as with --reuse-values
 	assert.T(t, strings.Contains(text, "args: [-idle]") && strings.Contains(text, "initialDelaySeconds: 1000000"), text)
 }
 
 // A frozen pod does not get the minutes of a graceful shutdown.
 func TestLivenessProbeHasShortGrace(t *testing.T) {
-	text := newOfflineTools(t).helm("template doozer chart")
+	text := newOfflineTools(t).helm(renderChart)
 	inProbe := regexp.MustCompile(`livenessProbe:.*\n( {12}.*\n)* {12}terminationGracePeriodSeconds: 10 `)
 	assert.T(t, inProbe.MatchString(text), text)
 }
@@ -72,7 +73,7 @@ func TestLivenessProbeHasShortGrace(t *testing.T) {
 // Helm reads a tag of digits as an integer from --set, and as a float from JSON and YAML.
 func TestTagOfDigits(t *testing.T) {
 	k := newOfflineTools(t)
-	const template = "template doozer chart --set etcd.enabled=true,etcd.separate.enabled=true "
+	const template = renderChart + "--set etcd.enabled=true,etcd.separate.enabled=true "
 	for tag, flag := range map[string]string{"17": "--set", "017": "--set", "20270103": "--set-json"} {
 		text := k.helm(template + flag + " image.tag=" + tag)
 		assert.Equal(t, 2, strings.Count(text, ":"+tag+"\n"), tag)

@@ -72,7 +72,7 @@ func TestGlobalValues(t *testing.T) {
 		"global.storageClass=a,persistence.storageClass=own":  `storageClassName: "own"`,
 		"global.storageClass=a,ignoreGlobal=true":             "[ReadWriteOnce]\n        resources:",
 	} {
-		require.Contains(t, k.helm("template doozer chart -s templates/nodes.yaml --set "+values), want)
+		require.Contains(t, k.helm(renderChart+"-s templates/nodes.yaml --set "+values), want)
 	}
-	assert.T(t, !strings.Contains(k.helm("template doozer chart --set global.imagePullSecrets={other}"), "imagePullSecrets"))
+	assert.T(t, !strings.Contains(k.helm(renderChart+"--set global.imagePullSecrets={other}"), "imagePullSecrets"))
 }

@@ -42,7 +42,7 @@ func TestKubernetesVersion(t *testing.T) {
 			checkRolloutWaits(k)
 		},
 		"rollout-template": func(k *tools) {
-			k.kubectl("apply", "-f", k.render("chart --set stopDelaySeconds=0"))
+			k.kubectl("apply", "-f", k.render("chart --set tls.enabled=true,stopDelaySeconds=0"))
 			checkRolloutWaits(k)
 		},
 		"rollout-plain": func(k *tools) {

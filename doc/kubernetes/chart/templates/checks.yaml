@@ -3,12 +3,8 @@
 {{- $v := .Values }}
 {{- $hasTLS := include "doozer.hasTLS" . }}
 
-{{- /*
-Without a cluster to look at, as under Argo CD, only generated secrets show that a release is new. TLS would stop the
-rollout of a cluster that has none.
-*/}}
-{{- $mayExist := or $v.secrets.existingSecret (not $v.secrets.enabled) }}
-{{- if and $mayExist (not (kindIs "bool" $v.tls.enabled)) (not $v.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
+{{- /* Under Argo CD, a guess would stop the rollout of a cluster without TLS, or leave a new cluster without it. */}}
+{{- if and (not (kindIs "bool" $v.tls.enabled)) (not $v.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
   {{- fail "tls.enabled is not set, and this rendering cannot see whether the cluster exists: set it to true for a new cluster or one with TLS, and to false for one that runs without TLS" }}
 {{- end }}
 

@@ -5,6 +5,7 @@ services:
     pull_policy: never  # "make image" builds it
     environment:
       DOOZERD_ADVERTISE: doozer:8046  # HTTP requests may use this name too
+      DOOZERD_DATA_DIR: /journal
     ports:  # on loopback only, because the node has no password
       - 127.0.0.1:8046:8046
       - 127.0.0.1:8080:8080

@@ -101,6 +101,7 @@ spec:
             - {name: DOOZERD_MEMBERS, value: "3"}
             - {name: DOOZERD_RECOVER, value: /journal}
             - {name: DOOZERD_HOSTS, value: "doozer,$(POD).doozer,doozer.$(NAMESPACE),$(POD).doozer.$(NAMESPACE),doozer-ready,doozer-ready.$(NAMESPACE)"}
+            - {name: DOOZERD_BOOTSTRAP_ONCE, value: "true"}
             - name: DOOZER_RWSECRET
               valueFrom: {secretKeyRef: {name: "doozer", key: DOOZER_RWSECRET}}
             - name: DOOZER_ROSECRET

@@ -2,7 +2,7 @@
 # clusters that run, so they take nothing away that such a cluster may depend on.
 secrets: {existingSecret: doozer}  # a file for everyone cannot contain secrets
 tls: {enabled: false}
-bootstrapOnce: false
+bootstrapOnce: true
 resources: {limits: null}  # the tree may need more memory than the chart's limit
 stopDelaySeconds: 0  # Kubernetes before 1.30 refuses it
 etcd:

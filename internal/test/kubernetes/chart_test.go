@@ -178,7 +178,7 @@ func releasedFile(t *testing.T, name string) string {
 // restarts. The claim templates are immutable.
 func testReleasedChart(k *tools) {
 	k.helm("install doozer " + releasedFile(k.t, "chart") + " --set tls.enabled=true,backup.enabled=true," +
-		"etcd.enabled=true,etcd.separate.enabled=true,global.storageClass=ignored")
+		"etcd.enabled=true,etcd.separate.enabled=true,bootstrapOnce=true,global.storageClass=ignored")
 	want := k.objects()
 	k.helm("upgrade doozer chart --reuse-values")
 	assert.Equal(k.t, want, k.objects())

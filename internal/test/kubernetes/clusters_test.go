@@ -39,6 +39,13 @@ func testPodsOfManifests(k *tools) {
 		assert.T(t, !c.passes(p, p.container.ReadinessProbe), p.name)
 	}
 	all = append(all, c.begin(nodes, 2))
+	permit := c.inManual(`kubectl exec doozer-\$i -c doozerd -- (doozerd -may-bootstrap);`)[0][1]
+	for _, p := range all {
+		c.await(p.Process, "it waits for an operator", func() bool { return strings.Contains(p.Stderr.String(), permit) })
+	}
+	for _, p := range all {
+		c.succeeds(c.inPod(p, strings.Fields(permit)...))
+	}
 	c.ready(all...)
 	c.doozer("set", "/file", "-1")
 	c.keeps(3)

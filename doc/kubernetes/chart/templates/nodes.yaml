@@ -94,8 +94,10 @@ spec:
             {{- end }}
             {{- if include "doozer.bootstrapsOnce" . }}
             - {name: DOOZERD_BOOTSTRAP_ONCE, value: "true"}
+            {{- if not .Values.bootstrapOnce }}
             - name: DOOZERD_MAY_BOOTSTRAP_UNTIL
               valueFrom: {configMapKeyRef: {name: {{ $name }}-new, key: until, optional: true}}
+            {{- end }}
             {{- end }}
             {{- if include "doozer.hasTLS" $ }}
             - {name: DOOZERD_TLSCERT, value: /tls/tls.crt}

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -33,6 +34,10 @@ func (e *membersFileError) Error() string {
 var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be deleted: write " + ctl.DurableOff +
 	" to end the durable mode")
 
+// errManyQuotas refuses a quota that the store would ignore, or that would displace another one.
+var errManyQuotas = fmt.Errorf("a cluster has at most %d quotas: delete one below %s first",
+	store.MaxQuotas, ctl.Quotas)
+
 // ErrFixedName refuses to change or delete ctl.Name.
 var ErrFixedName = errors.New("a cluster keeps its name: after the next restart of the nodes, " +
 	"running programs would take them for another cluster, and never connect again")
@@ -63,9 +68,9 @@ func (e *groupsError) Error() string {
 }
 
 // guardWrite returns the mutation to propose instead of that of a client, or why the client cannot
-// write this, or not yet: a *groupsError, *formatFileError or *membersFileError, or errNoMode. Most
-// mutations stay as they are. Otherwise added is true, and the new steps follow the mutation's own
-// steps. If a new step fails, the tree has changed since v: call guardWrite again.
+// write this, or not yet: a *groupsError, *formatFileError or *membersFileError, errNoMode or
+// errManyQuotas. Most mutations stay as they are. Otherwise added is true, and the new steps follow the
+// mutation's own steps. If a new step fails, the tree has changed since v: call guardWrite again.
 func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
 	if !store.MayChangeAny(mutation, isGuarded) {
 		return mutation, false, nil
@@ -80,6 +85,9 @@ func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	}
 	if err := checkFormatFile(v, steps); err != nil {
 		return nil, false, err
+	}
+	if exceedsQuotas(v, steps) {
+		return nil, false, errManyQuotas
 	}
 	if first, rev := leases.Announce(v, steps); recovery.IsOn(v) && (first != nil || rev > recovery.Durable(v)) {
 		return nil, false, &groupsError{
@@ -124,7 +132,7 @@ func isGuarded(path string) bool {
 	}
 	switch top, _ := ctl.CutTop(path); top {
 	case ctl.Slots, ctl.Lease, ctl.LeaseHistory, ctl.Served, ctl.Format, ctl.ID, ctl.Origin, ctl.Continues, ctl.Ended,
-		ctl.Name:
+		ctl.Name, ctl.Quotas:
 		return true
 	case ctl.Recovery:
 		return !strings.HasPrefix(path, ctl.Saved+"/")
@@ -151,6 +159,28 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 		}
 	}
 	return nil
+}
+
+// exceedsQuotas reports whether steps raise the number of quotas above store.MaxQuotas.
+func exceedsQuotas(v store.View, steps []store.Step) bool {
+	isQuota := func(s store.Step) bool { return strings.HasPrefix(s.Path, ctl.Quotas+"/") }
+	if !slices.ContainsFunc(steps, isQuota) {
+		return false
+	}
+	files := make(map[string]bool)
+	v.Walk(store.MustCompileGlob(ctl.Quotas+"/**"), func(path string, _ []byte, _ int64) bool {
+		files[path] = true
+		return true
+	})
+	allowed := max(len(files), store.MaxQuotas) // a stored tree can have more
+	for _, s := range steps {
+		if s.Kind == store.Del {
+			delete(files, s.Path)
+		} else if s.Kind == store.Set && isQuota(s) {
+			files[s.Path] = true
+		}
+	}
+	return len(files) > allowed
 }
 
 // checkMembers returns a *groupsError unless the journal groups allow the members after some steps.

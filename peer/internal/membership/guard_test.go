@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -89,6 +90,21 @@ func TestMembersFiles(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A client cannot add a quota that would not be in force, but can still edit a tree that has too many.
+func TestNumberOfQuotas(t *testing.T) {
+	g := newGuardedTree(t)
+	for i := range store.MaxQuotas {
+		assert.Equal(t, nil, g.set(fmt.Sprint(ctl.Quotas, "/d", i), "1000000"))
+	}
+	assert.Equal(t, errManyQuotas, g.set(ctl.Quotas+"/a", "1000000"))
+	assert.Equal(t, nil, g.del(ctl.Quotas+"/d0"))
+	assert.Equal(t, nil, g.set(ctl.Quotas+"/a", "1000000"))
+
+	assert.Equal(t, nil, g.apply(mustEncode(t, ctl.Quotas+"/stored", "1000000")))
+	assert.Equal(t, nil, g.set(ctl.Quotas+"/a", "2000000"))
+	assert.Equal(t, errManyQuotas, g.set(ctl.Quotas+"/b", "1000000"))
 }
 
 func mustEncode(t *testing.T, path, value string) []byte {

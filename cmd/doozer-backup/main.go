@@ -64,7 +64,7 @@ func runProcess(ctx context.Context, args []string) int {
 		defer queue.Flush()
 		errs = queue
 	}
-	if err := secrets.FromFiles(errs); err != nil {
+	if err := secrets.FromFiles(); err != nil {
 		return reportError(errs, err)
 	}
 	return run(ctx, args, os.Stdin, os.Stdout, errs)

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"io"
 	"log/slog"
-	"os"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
@@ -57,7 +56,7 @@ func (opt *options) parseImport(args []string) error {
 }
 
 func importKeys(ctx context.Context, opt *options, out io.Writer, log *slog.Logger) error {
-	if err := secrets.FromFiles(os.Stderr); err != nil {
+	if err := secrets.FromFiles(); err != nil {
 		return err
 	}
 	if err := opt.chooseCluster(); err != nil {

@@ -63,7 +63,7 @@ func newBufferPool() mem.BufferPool {
 // serve serves etcd's clients until ctx ends.
 func serve(ctx context.Context, opt *options, stderr io.Writer) error {
 	log := logqueue.NewLog(stderr, "text", slog.LevelInfo)
-	if err := secrets.FromFiles(stderr); err != nil {
+	if err := secrets.FromFiles(); err != nil {
 		return err
 	}
 	if err := opt.chooseCluster(); err != nil {

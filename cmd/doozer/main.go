@@ -20,7 +20,7 @@ func runProcess(inv *subcmd.Invocation) {
 	if os.Args[0] == child.WatcherName {
 		os.Exit(subcmd.ReportError(os.Stderr, child.RunWatcher(os.Stdin)))
 	}
-	if err := secrets.FromFiles(os.Stderr); err != nil {
+	if err := secrets.FromFiles(); err != nil {
 		os.Exit(subcmd.ReportError(os.Stderr, err))
 	}
 	inv.Life = lookup.With(inv.Life, lookup.New(inv.Life))

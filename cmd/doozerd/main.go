@@ -53,6 +53,7 @@ func main() {
 
 // run runs the whole program, and returns its exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	secure.CheckKeyFiles(secrets.CheckKeyFile)
 	switch {
 	case len(args) > 0 && findSetupVerb(args[0]) != nil:
 		return runSetup(ctx, args, stdout, stderr)
@@ -116,7 +117,7 @@ func runMode(ctx context.Context, args []string, opt *options, stdout, stderr io
 		}
 		return 0
 	}
-	if err := opt.readSecrets(stderr); err != nil {
+	if err := opt.readSecrets(); err != nil {
 		return reportFailure(stderr, err, 1)
 	}
 
@@ -134,7 +135,6 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 	level := new(slog.LevelVar)
 	level.Set(opt.level)
 	log := logqueue.NewLog(stderr, opt.logFormat, level)
-	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { log.Warn(text) }))
 	for _, s := range opt.empty {
 		log.Warn("ignoring a setting without a value", "setting", s.Flag, "at", s.From)
 	}
@@ -164,7 +164,7 @@ func runWithLog(ctx context.Context, args []string, opt *options, stdout, stderr
 }
 
 // readSecrets reads the secrets of the cluster from the environment, and the file of -secrets.
-func (opt *options) readSecrets(stderr io.Writer) (err error) {
+func (opt *options) readSecrets() (err error) {
 	if opt.secretsFile != "" {
 		// A permission error can be harmless: the system package's secrets file is readable only by root,
 		// and systemd passes its variables to the node.
@@ -175,7 +175,7 @@ func (opt *options) readSecrets(stderr io.Writer) (err error) {
 			return fmt.Errorf("-secrets: %w", err)
 		}
 	}
-	if err := secrets.ForNode(stderr); err != nil {
+	if err := secrets.ForNode(); err != nil {
 		return err
 	}
 	opt.peer.Secrets, err = access.FromEnv(os.Getenv)

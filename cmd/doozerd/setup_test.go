@@ -100,10 +100,10 @@ func TestOldNamesOfSettings(t *testing.T) {
 func TestUnusableSecretsFile(t *testing.T) {
 	t.Setenv("DOOZER_RWSECRET", "")
 	opt := &options{secretsFile: filepath.Join(t.TempDir(), "secrets")}
-	assert.NotEqual(t, nil, opt.readSecrets(t.Output()))
+	assert.NotEqual(t, nil, opt.readSecrets())
 	for _, text := range []string{"", "DOOZER_RWSECRET=\n", "Environment=DOOZER_RWSECRET=a\n"} {
 		assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte(text), 0o600))
-		assert.NotEqual(t, nil, opt.readSecrets(t.Output()), text)
+		assert.NotEqual(t, nil, opt.readSecrets(), text)
 	}
 }
 

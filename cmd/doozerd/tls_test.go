@@ -22,6 +22,7 @@ import (
 
 // Errors of the TLS files are reported before a node begins, and by -check.
 func TestWrongTLS(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	ca := securetest.New(t, "ca")
 	good, other := ca.Node(t), ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1")
 	old := ca.Sign(t, 14*time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1") // it began an hour ago
@@ -49,7 +50,7 @@ func TestWrongTLS(t *testing.T) {
 		},
 		{
 			[]string{"-tlsca", good.CA, "-tlscert", good.Cert, "-tlskey", open},
-			0,
+			1,
 			open + " is open to all users of this machine (mode 0644): type chmod o= " + open,
 		},
 		{[]string{"-tlsca", old.CA, "-tlscert", old.Cert, "-tlskey", old.Key}, 0, "the certificate expires soon"},
@@ -78,26 +79,18 @@ func TestCheckWhileRunning(t *testing.T) {
 	assert.Equal(t, 0, got, says)
 }
 
-// A key that others can read is used, as Kubernetes mounts secrets in this way. A warning names it
-// once.
+// A key that all users can read is accepted only where a container has it for itself.
 func TestOpenKey(t *testing.T) {
-	var warnings []string
-	secure.CheckKeyFiles(secrets.WarnOfOpenKeys(func(text string) { warnings = append(warnings, text) }))
-	opt := options{tls: securetest.New(t, "ca").Node(t)}
-	for range 2 {
-		_, err := opt.openKeys()
-		assert.Equal(t, nil, err)
-		assert.Equal(t, 0, len(warnings))
-	}
+	files := securetest.New(t, "ca").Node(t)
+	assert.Equal(t, nil, os.Chmod(files.Key, 0o644))
+	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
+	status, out := exit(t, "-check", "-l", "127.0.0.1:0", "-w", "false",
+		"-tlsca", files.CA, "-tlscert", files.Cert, "-tlskey", files.Key)
+	assert.Equal(t, 0, status, out)
 
-	assert.Equal(t, nil, os.Chmod(opt.tls.Key, 0o644))
-	for range 2 {
-		_, err := opt.openKeys()
-		assert.Equal(t, nil, err)
-		assert.Equal(t, 1, len(warnings))
-	}
-	assert.T(t, strings.Contains(warnings[0], opt.tls.Key+" is open to all users of this machine (mode 0644)"),
-		warnings)
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	assert.NotEqual(t, nil, secrets.CheckKeyFile(files.Key))
+	assert.Equal(t, nil, secrets.CheckKeyFile("/run/secrets/node.key"))
 }
 
 // TestCertificateOfOtherMachine checks a node that listens at all addresses. -a has the one at

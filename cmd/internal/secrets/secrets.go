@@ -6,14 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/secure"
@@ -21,23 +18,22 @@ import (
 
 // FromFiles completes the environment of a tool at its start. Service managers pass secrets in
 // files: if a secret's variable is not set, FromFiles reads the file that is named in the same
-// variable with _FILE added. It refuses a file that every user of the machine can read. It prints a
-// warning for the key of a TLS certificate that every user can read.
-func FromFiles(stderr io.Writer) error { return prepare(stderr, false) }
+// variable with _FILE added. It refuses a file that every user of the machine can read. It also makes
+// the process check TLS keys with CheckKeyFile.
+func FromFiles() error { return prepare(false) }
 
 // ForNode loads a node's secrets into the environment, as FromFiles does for a tool. A misspelt name of a
 // secret or of a TLS setting is an error, because the node would be open to all. So is a secret that
 // others can guess: see checkMeant.
-func ForNode(stderr io.Writer) error {
+func ForNode() error {
 	if err := settings.CheckSpelling(); err != nil {
 		return err
 	}
-	return prepare(stderr, true)
+	return prepare(true)
 }
 
-func prepare(stderr io.Writer, node bool) error {
-	warn := func(text string) { cli.Warn(stderr, filepath.Base(os.Args[0]), text) }
-	secure.CheckKeyFiles(WarnOfOpenKeys(warn))
+func prepare(node bool) error {
+	secure.CheckKeyFiles(CheckKeyFile)
 	if err := settings.CleanEnviron(); err != nil {
 		return err
 	}
@@ -72,21 +68,17 @@ func prepare(stderr io.Writer, node bool) error {
 	return nil
 }
 
-// WarnOfOpenKeys returns a check for secure.CheckKeyFiles. It warns once of each key that every user of
-// the machine can read. Such a key is not an error, because Kubernetes mounts secrets in this way.
-func WarnOfOpenKeys(warn func(text string)) func(path string) error {
-	var mu sync.Mutex
-	warned := make(map[string]bool)
-	return func(path string) error {
-		err := secretenv.CheckPrivate(path)
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil && !os.IsNotExist(err) && !warned[path] {
-			warned[path] = true
-			warn("TLS: " + err.Error())
-		}
+// CheckKeyFile is the check for secure.CheckKeyFiles. It refuses a key that every user of the machine can
+// read. Kubernetes and Docker mount secrets with such a mode, but only into the container, so it accepts
+// every key in a pod, and those in /run/secrets.
+func CheckKeyFile(path string) error {
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" || strings.HasPrefix(filepath.Clean(path), "/run/secrets/") {
 		return nil
 	}
+	if err := secretenv.CheckPrivate(path); !os.IsNotExist(err) {
+		return err
+	}
+	return nil // reading the key reports that it is missing
 }
 
 // Explain returns err. If it is client.ErrPermission, it adds which secret the client needs for the

@@ -30,7 +30,7 @@ func TestFromFiles(t *testing.T) {
 	} {
 		assert.Equal(t, nil, os.WriteFile(path, []byte(c.text), 0o600))
 		assert.Equal(t, nil, os.Chmod(path, c.mode))
-		switch err := FromFiles(t.Output()); {
+		switch err := FromFiles(); {
 		case c.says == "":
 			assert.Equal(t, nil, err)
 			assert.Equal(t, "s3cret", os.Getenv("DOOZER_RWSECRET"))
@@ -49,9 +49,9 @@ func TestUserFromFile(t *testing.T) {
 	t.Setenv("DOOZER_USER", "")
 	t.Setenv("DOOZER_USER_FILE", path)
 	assert.Equal(t, nil, os.WriteFile(path, []byte("deploy:s3cret\n"), 0o600))
-	assert.Equal(t, nil, FromFiles(t.Output()))
+	assert.Equal(t, nil, FromFiles())
 	assert.Equal(t, "deploy:s3cret", os.Getenv("DOOZER_USER"))
 	t.Setenv("DOOZER_USER", "deploy")
-	err := FromFiles(t.Output())
+	err := FromFiles()
 	assert.T(t, err != nil && strings.Contains(err.Error(), "<name>:<secret>"), err)
 }

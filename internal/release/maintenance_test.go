@@ -233,6 +233,7 @@ func (h hosts) upgrade(t *testing.T) {
 	h.expect(true, "echo fast-writes = true >>prod.cluster", "")
 	require.Contains(t, h.roll(true, ""), `Done, but the cluster is in the durable mode: run "doozer put`)
 	h.expect(true, "sed -i /^fast-writes/d prod.cluster", "")
+	h.expect(true, "echo bootstrap-once = true >>prod.cluster", "") // init of the release may leave it out
 }
 
 // tryBadSettings tries a setting that join refuses, and one that fails only after the restart.

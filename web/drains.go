@@ -67,20 +67,13 @@ func (rq *request) drainInstance() error {
 
 // undrainInstance ends a drain of an instance. Like the deletion of a file, it succeeds if there is none.
 func (rq *request) undrainInstance() error {
-	file, host, q := rq.parseDrain("keep-hosts")
-	end := services.Drains.End
-	if q.flag("keep-hosts") {
-		end = services.Drains.EndOfHost
-		if host != "" {
-			q.fail("the parameters host and keep-hosts do not go together")
-		}
-	}
+	file, host, q := rq.parseDrain("keep-hosts") // accepted, and without an effect
 	if q.err != nil {
 		return q.err
 	}
 
 	return rq.changeDrains(file, func(_ visible.View, r *services.Record) (services.DrainChange, []store.Step, error) {
-		change := end(r.Drains(), host)
+		change := r.Drains().End(host)
 		if len(change.Ended) == 0 { // The check records the outcome under the request's id.
 			return change, []store.Step{{Kind: store.Check, Path: ctl.Drained + file, Rev: r.DrainMark.Rev}}, nil
 		}

@@ -60,7 +60,8 @@ func TestDrainsOverHTTP(t *testing.T) {
 	ttl, _ := ctl.ParseLifetime(read().DrainMark.Link)
 	assert.T(t, ttl > 50*time.Minute && ttl <= time.Hour, ttl)
 	expectDrainChange(t, "DELETE", a+"?keep-hosts=1", "", "", "kernel")
-	expectDrainChange(t, "DELETE", a, "", "kernel", "")
+	expectDrainChange(t, "DELETE", a, "", "", "kernel")
+	expectDrainChange(t, "DELETE", a+"?host=h1", "", "kernel", "")
 	expectDrainChange(t, "DELETE", a, "", "", "")
 	assert.Equal(t, services.Healthy, read().Status().State) // so the file has kept its note
 }
@@ -73,16 +74,15 @@ func TestRefusedDrains(t *testing.T) {
 	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
 	before := w.View().Applied()
 	for request, want := range map[string]string{
-		"POST services/web/a":                        "a is the last instance",
-		"POST services/web/typo":                     "no server is registered",
-		"POST services/web/S-1?force=1":              "contender",
-		"POST services/db/static?force=1":            "plain file",
-		"POST services/web?force=1":                  "ISDIR",
-		"POST ctl/name":                              "name the path of an instance",
-		"POST services/web/a?host=h1:1":              "without a port",
-		"POST services/web/a?ttl=1ms":                "at least 1s",
-		"DELETE services/web/a?host=":                "is empty",
-		"DELETE services/web/a?host=h1&keep-hosts=1": "do not go together",
+		"POST services/web/a":             "a is the last instance",
+		"POST services/web/typo":          "no server is registered",
+		"POST services/web/S-1?force=1":   "contender",
+		"POST services/db/static?force=1": "plain file",
+		"POST services/web?force=1":       "ISDIR",
+		"POST ctl/name":                   "name the path of an instance",
+		"POST services/web/a?host=h1:1":   "without a port",
+		"POST services/web/a?ttl=1ms":     "at least 1s",
+		"DELETE services/web/a?host=":     "is empty",
 	} {
 		method, address, _ := strings.Cut(request, " ")
 		got := call(t, method, url+"/v1/drains/"+address, "")

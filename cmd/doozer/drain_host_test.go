@@ -181,14 +181,14 @@ func TestDryRunOfDrains(t *testing.T) {
 		c.expect(t, 0, "put /services/db/static h1:3")
 		c.expect(t, 0, "drain -dry-run -host h1", `\A(\S+ would be drained\n){2}[^/]`, "web/b also has the drain by name",
 			"a is the last instance .* needs -f", "would fail: /services/db/static is a plain file")
-		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered")
+		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered as .* needs -f")
 		c.expect(t, 22, "drain -dry-run -host h9")
 		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 1$")
 
 		c.expect(t, 0, "rm /services/db/static")
 		c.expect(t, 0, "drain -f -host h1")
 		c.expect(t, 0, "undrain -dry-run -host h1", `\A/services/web/a would be undrained\n[^/]`, "web/b stays drained")
-		c.expect(t, 0, "undrain -dry-run web/a web/b", `\A/services/web/a would be undrained\n[^/]`,
+		c.expect(t, 0, "undrain -dry-run web/a web/b", "web/a stays drained by the drain of the host h1",
 			"web/b: this would end the drain by name", "web/b stays drained by the drain of the host h1")
 		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 2$")
 	})

@@ -32,7 +32,7 @@ func (m drainModel) apply(command string, ttl time.Duration) (ended []string) {
 		m["kernel"] = end
 	case command == "undrain name" && isNamed:
 		ended = []string{"cache"}
-	case isAtHost:
+	case command == "undrain host" && isAtHost:
 		ended = []string{"kernel"}
 	}
 	for _, reason := range ended {

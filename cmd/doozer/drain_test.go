@@ -58,7 +58,10 @@ func TestDrainAndServices(t *testing.T) {
 			`"time_left_ms":\d`)
 		c.expect(t, 0, "drain -ttl 5 web/sick")
 		c.expect(t, 0, "drain web/sick") // without the TTL
-		c.expect(t, 0, "drain web/later", "no server is registered")
+		c.expect(t, 22, "drain web/sick web/later", "no server is registered as /services/web/later: .* -f drains")
+		c.expect(t, 22, "stat /ctl/drained/services/web/later")
+		c.expect(t, 0, "drain -f web/later", "no server is registered")
+		c.expect(t, 0, "drain web/later", "has replaced the drain by name")
 		c.expect(t, 0, "services web", `a +h:1 +drained .* repair \(by .+, \d+s left\)$`, `later +- +drained +- `)
 		time.Sleep(15 * time.Second)
 		c.expect(t, 0, "services web", `a +h:1 +healthy`, `sick +h:1 +drained .*; unhealthy: disk full$`)
@@ -153,7 +156,7 @@ func TestDrainByOtherNames(t *testing.T) {
 			c.expect(t, 0, "undrain "+name, `\A/services/web/`+id+" is listed$")
 		}
 		c.expect(t, 22, "stat /ctl/drained")
-		c.expect(t, 0, "drain web/10.0.0.1:81", "no server is registered as /services/web/10.0.0.1:81")
+		c.expect(t, 22, "drain web/10.0.0.1:81", "no server is registered as /services/web/10.0.0.1:81")
 		c.expect(t, 21, "drain 10.0.0.9:80", "is not an instance")
 	})
 }
@@ -161,7 +164,7 @@ func TestDrainByOtherNames(t *testing.T) {
 func TestUndrainByAddressDespiteAStrayMark(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.expect(t, 0, "drain web/10.0.0.1:80 web/later web/Later", "no server is registered")
+		c.expect(t, 0, "drain -f web/10.0.0.1:80 web/later web/Later", "no server is registered")
 		c.registerAll(t, "web/a 10.0.0.1:80", "web/b 10.0.0.2:80")
 		c.expect(t, 0, "drain web/10.0.0.1:80", `\A/services/web/a is drained$`)
 		c.expect(t, 0, "undrain web/10.0.0.1:80 web/Later", ":80 is not drained", "^/services/web/a is listed$")
@@ -213,9 +216,9 @@ func TestDrainHostNamesWhatItLeaves(t *testing.T) {
 func TestStrayDrainMarks(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.expect(t, 0, "drain web/eu")
+		c.expect(t, 0, "drain -f web/eu")
 		c.registerAll(t, "web/a h:1", "web/eu/a h:2")
-		c.expect(t, 0, "drain web/a/80")
+		c.expect(t, 0, "drain -f web/a/80")
 		c.expect(t, 21, "drain -f web/a",
 			"is in the way of /services/web/a; to remove it: doozer undrain /services/web/a/80")
 		c.expect(t, 20, "drain -f web/eu/a", "doozer undrain /services/web/eu\\b")
@@ -249,7 +252,7 @@ func TestDrainSeveral(t *testing.T) {
 		}
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "b is the last .*/api; c is the last .*/web: -f drains them")
 		c.expect(t, 22, "undrain web/a web/typo", "neither registered nor drained")
-		c.expect(t, 0, "drain web/later web/10.0.0.1:9")
+		c.expect(t, 0, "drain -f web/later web/10.0.0.1:9")
 		c.expect(t, 0, "undrain -host 10.0.0.1",
 			`api/a is listed\n.*web/a is listed\n.*web/b is listed`, ":9 stays drained",
 			"1 instance without a known address, such as /services/web/later")

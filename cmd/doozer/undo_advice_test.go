@@ -20,10 +20,10 @@ func TestUndoOfADrainNamesUndrain(t *testing.T) {
 			command, advice string
 			status          int
 		}{
-			{"drain -f -host h1", "doozer undrain /services/api/a /services/web/a", cli.ExitUsage},
-			{"undrain web/a", "doozer drain /services/web/a", 22},
+			{"drain -f -host h1", "doozer undrain -host h1", cli.ExitUsage},
+			{"undrain -host h1", "doozer drain /services/api/a /services/web/a", 22},
 			{"drain -f web/a", "doozer undrain /services/web/a", cli.ExitUsage},
-			{"drain web/later", "doozer undrain /services/web/later", 22},
+			{"drain -f web/later", "doozer undrain /services/web/later", 22},
 		} {
 			c.expect(t, 0, step.command)
 			log, _ := c.run("log", "/ctl/drained")

@@ -97,9 +97,14 @@ async function undrain({ path, drains, asOf }, say) {
   if (!(await confirmAction({ question, details, action: "Undrain the instance" }))) return;
 
   const report = beginChange(path, say);
-  // The drain by name may have ended meanwhile, and the user has not agreed to end that of a host.
-  const change = await changeDrains("DELETE", path, { "keep-hosts": named.length > 0 ? "1" : "" }, new Reason(), report);
-  if (!change) return;
+  /** @type {{ended: Drain[], kept: Drain[]}} */
+  const change = { ended: [], kept: [] };
+  for (const { host = "" } of ending) {
+    const answer = await changeDrains("DELETE", path, { host }, new Reason(), report);
+    if (!answer) return;
+    change.ended.push(...answer.ended);
+    change.kept = answer.kept;
+  }
   const ended = change.ended.length > 0 ? ` Ended: ${describeDrains(change.ended, Date.now())}.` : "";
   if (change.kept.length > 0) {
     report(`${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`);

@@ -36,7 +36,7 @@ func (cmd *Command) explainDrain(ctx context.Context, rev int64, goals []*undo.G
 		}
 		if services.DrainVerbOf(e.Path, e.Op == "del", fields) == "undrain" {
 			effect, opposite = "undrained", "drain"
-		} else if host, _ := services.AddedDrain(fields); host != "" { // a name would end another drain
+		} else if host, _ := services.AddedDrain(fields); host != "" {
 			target = "-host " + cli.PrintableValue(host)
 		}
 	}

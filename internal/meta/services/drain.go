@@ -134,18 +134,9 @@ func (all Drains) Add(d Drain) DrainChange {
 	return c
 }
 
-// EndOfHost returns the effect of ending the drain of a host, or the drain by name if host is "".
-func (all Drains) EndOfHost(host string) DrainChange {
-	return all.split(func(d Drain) bool { return d.Host == host || d.isVague || host != "" && d.Alias == host })
-}
-
-// End returns the effect of an undrain of a host, or by name if host is "". If there is no drain by name,
-// an undrain by name ends all drains.
+// End returns the effect of ending the drain of a host, or the drain by name if host is "".
 func (all Drains) End(host string) DrainChange {
-	if host == "" && !all.HasHost("") {
-		return all.split(func(Drain) bool { return true })
-	}
-	return all.EndOfHost(host)
+	return all.split(func(d Drain) bool { return d.Host == host || d.isVague || host != "" && d.Alias == host })
 }
 
 // split returns the change that ends some drains. It keeps the others, unless they have expired and only

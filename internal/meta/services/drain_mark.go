@@ -93,11 +93,17 @@ func (r *Record) Drains() Drains {
 	if all := parseDrainList(list, whole, r.MarkAge); all != nil {
 		return all
 	}
-	if names, hasHost := strings.CutPrefix(kind, hostNotePrefix); hasHost {
-		whole.Host, whole.Alias, _ = strings.Cut(names, " ")
-	}
+	whole.Host, whole.Alias = parseHosts(kind)
 	whole.isVague = note == ""
 	return Drains{whole}
+}
+
+// parseHosts reads the first line of a note. Both results are "" for a drain by name.
+func parseHosts(line string) (host, alias string) {
+	if names, hasHost := strings.CutPrefix(line, hostNotePrefix); hasHost {
+		host, alias, _ = strings.Cut(names, " ")
+	}
+	return host, alias
 }
 
 // parseDrainList returns the drains in the second line of a note, or nil if that line does not describe
@@ -256,16 +262,17 @@ func DrainVerbOf(path string, isDeleted bool, fields []byte) string {
 }
 
 // AddedDrain reports whether the write of a mark with these fields has added a drain, and not ended one. If
-// that is the drain of a host, and the mark has other drains too, it also returns the host.
+// that is the drain of a host, it also returns the host.
 func AddedDrain(fields []byte) (host string, isAdded bool) {
-	_, text, _ := strings.Cut(string(origin.Note(fields)), "\n")
+	kind, text, _ := strings.Cut(string(origin.Note(fields)), "\n")
 	var list drainList
 	if json.Unmarshal([]byte(text), &list) != nil {
-		return "", true
+		host, _ = parseHosts(kind)
+		return host, true
 	}
 	i := slices.IndexFunc(list.Drains, func(d listedDrain) bool { return d.IsNew })
-	if i >= 0 && len(list.Drains) > 1 {
-		host = list.Drains[i].Host
+	if i < 0 {
+		return "", false
 	}
-	return host, i >= 0
+	return list.Drains[i].Host, true
 }

@@ -53,9 +53,9 @@ func TestMarksOfEarlierReleases(t *testing.T) {
 		"":                   {"/:why@bob", "", ""},
 		"drained-by-name":    {"/:why@bob", "/:why@bob", ""},
 		"health-check:h:1":   {"/:why@bob", "/:why@bob", ""},
-		"drained-host:h1":    {"h1/:why@bob", "", ""},
-		"drained-host:h2 h1": {"h2/h1:why@bob", "", ""},
-		"drained-host:h2":    {"h2/:why@bob", "h2/:why@bob", ""},
+		"drained-host:h1":    {"h1/:why@bob", "", "h1/:why@bob"},
+		"drained-host:h2 h1": {"h2/h1:why@bob", "", "h2/h1:why@bob"},
+		"drained-host:h2":    {"h2/:why@bob", "h2/:why@bob", "h2/:why@bob"},
 	} {
 		all := (&Record{DrainMark: markFile("bob", "why", note)}).Drains()
 		assert.Equal(t, want, [3]string{all.summary(), all.End("h1").Kept.summary(), all.End("").Kept.summary()}, note)

@@ -39,7 +39,8 @@ or by its address. "doozer undrain" puts it back.
   the earlier reason stays visible.
 - The mark, /ctl/drained/<path>, outlasts restarts of the server. After its TTL,
   the instance can take a few seconds to return.
-- It can be set before the server registers. A terminal asks first.
+- It can be set before the server registers. A terminal asks first, and a script
+  needs -f.
 - It needs permission to write the instance's path.
 - If a service would lose the last instance that you can see, it asks before it
   sets any mark. A script needs -f. Concurrent drains cannot empty a service.
@@ -49,7 +50,8 @@ or by its address. "doozer undrain" puts it back.
   later under a new name is listed.
 - -host searches only what you may read in /services. It fails for a file
   without a session, and drains the other instances.
-- Exit status 22: -host matches no instance.
+- Exit status 22: no server is registered under a name, or -host matches no
+  instance. Nothing was drained.
 - Exit status 124: a server has not reacted within 15 s, or within -t. Its mark
   stays.
 `,
@@ -120,18 +122,34 @@ func (d *drain) prepare(ctx context.Context, inv *subcmd.Invocation, files []str
 	}
 
 	for _, file := range files {
-		if all[file] == nil && !d.mayDrainNew[file] && !d.isDryRun && cli.IsTerminal(inv.In) {
-			question := "no server is registered as " + file + ". Drain the one that registers later?"
-			if err := inv.Confirm(ctx, question, nothingDrained); err != nil {
+		if all[file] == nil && !d.mayDrainNew[file] {
+			if err := d.confirmUnknown(ctx, inv, file); err != nil {
 				return nil, err
 			}
-			d.mayDrainNew[file] = true
 		}
 	}
 	return all, d.keepOneInRotation(ctx, inv, all)
 }
 
-const nothingDrained = "nothing was drained"
+// confirmUnknown returns an error unless the user agrees to drain a path that has neither a server nor a
+// mark. The name may be mistyped, and the server that was meant would then stay listed.
+func (d *drain) confirmUnknown(ctx context.Context, inv *subcmd.Invocation, file string) error {
+	unknown := "no server is registered as " + file
+	switch {
+	case d.isDryRun:
+		inv.Warn(needsForce, unknown)
+		return nil
+	case !cli.IsTerminal(inv.In):
+		return subcmd.ErrorLike(client.ErrNoEnt, "%s: see doozer services; -f drains the one that registers later", unknown)
+	}
+	d.mayDrainNew[file] = true
+	return inv.Confirm(ctx, unknown+". Drain the one that registers later?", nothingDrained)
+}
+
+const (
+	nothingDrained = "nothing was drained"
+	needsForce     = "%s: without -dry-run, this needs -f or a confirmation"
+)
 
 // keepOneInRotation picks, for each listed target, a survivor: another instance of the service that
 // stays listed. The transaction checks the survivor, so that concurrent drains cannot empty a service.
@@ -172,7 +190,7 @@ func (d *drain) keepOneInRotation(ctx context.Context, inv *subcmd.Invocation, t
 		pronoun = "them"
 	}
 	if d.isDryRun {
-		inv.Warn("%s: without -dry-run, this needs -f or a confirmation", loss)
+		inv.Warn(needsForce, loss)
 		return nil
 	}
 	if !cli.IsTerminal(inv.In) {
@@ -221,7 +239,7 @@ func (d *drain) reportSpecialCases(inv *subcmd.Invocation, r *services.Record, r
 		inv.Report("%s also has %s", r.Path, nameDrain(other))
 	}
 	if !r.IsRegistered() {
-		inv.Warn("no server is registered as %s; the mark applies when one registers", r.Path)
+		inv.Report("no server is registered as %s; the mark applies when one registers", r.Path)
 	}
 }
 

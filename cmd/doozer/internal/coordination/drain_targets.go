@@ -256,7 +256,7 @@ func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (
 		case drains.HasHost(t.host) && (t.isUndrain || !r.IsRegistered()):
 			files = append(files, r.Path)
 		case drains.HasAlias(t.host) && t.isUndrain:
-			drainedHost := drains.EndOfHost(t.host).Ended[0].Host
+			drainedHost := drains.End(t.host).Ended[0].Host
 			inv.Report("%s was drained with -host %s, which %s stands for", r.Path, subcmd.QuotedWord(drainedHost), t.host)
 			files = append(files, r.Path)
 		case isAtHost && r.Listed.IsPlace():

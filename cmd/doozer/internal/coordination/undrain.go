@@ -23,8 +23,7 @@ listed once it is healthy.
     $ doozer undrain web/a
     /services/web/a is listed
 
-- A name ends the drain by that name. If there is none, it ends the drains of
-  the instance's hosts.
+- A name ends only the drain by that name.
 - -host ends only the drains of "drain -host" with the same host, also before
   the servers have registered again. It also deletes a mark that does not
   record how it was set.

@@ -189,7 +189,10 @@ func (d *dailyWork) drainInstances() {
 	b.press("Undrain the instance")
 	b.untilSays("#services .outcome", "/services/db/1 stays drained: kernel (by ")
 	b.untilSays("#services .outcome", ", host 10.0.0.2). Ended: cache (by "+user)
-	d.doozer("undrain", "-host", "10.0.0.2")
+	b.until(texts("#services button"), []any{"Drain", "Undrain", "Undrain"})
+	b.press("Undrain")
+	b.press("Undrain the instance")
+	b.untilSays("#services .outcome", "/services/db/1 is listed. Ended: kernel (by ")
 
 	// A user who may only read an instance gets no button.
 	d.doozer("user", "rule", user, "read", "/services/db/2")
@@ -215,7 +218,7 @@ func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
 
 		const last = {}, changes = [];
 		const change = (name, isMarked) => new Promise((hasSpoken) => {
-			const instance = { path: "/slow/" + name, mayDrain: true, isRegistration: true, isMarked, drains: [] };
+			const instance = { path: "/slow/" + name, mayDrain: true, isRegistration: true, isMarked, drains: isMarked ? [{ by: "ann" }] : [] };
 			const say = (text) => { last[name] = text; hasSpoken(); };
 			const text = isMarked ? "Undrain" : "Drain";
 			changes.push(Object.values(drainButtons(instance, [], say)).find((one) => one.text === text).act());

@@ -108,10 +108,11 @@ func (rq *request) changeDrains(file string, plan drainPlanner) error {
 		return rights.ErrDenied
 	}
 	for attempt := 1; ; attempt++ {
-		v, err := rq.viewBeforeWrite()
+		state, err := rq.stateBeforeWrite()
 		if err != nil {
 			return err
 		}
+		v := rq.visible(state)
 		if _, rev := v.Stat(file); rev == store.Dir {
 			return store.ErrIsDir
 		}
@@ -132,20 +133,20 @@ func (rq *request) changeDrains(file string, plan drainPlanner) error {
 	}
 }
 
-// viewBeforeWrite returns the present state as the sender sees it. If an earlier attempt with the request's
-// id has been applied, it returns the state before that attempt, so that both get the same answer.
-func (rq *request) viewBeforeWrite() (visible.View, error) {
+// stateBeforeWrite returns the present state. If an earlier attempt with the request's id has been applied,
+// it returns the state before that attempt, so that both get the same answer.
+func (rq *request) stateBeforeWrite() (store.View, error) {
 	if err := rq.syncUnless(false); err != nil {
-		return visible.View{}, err
+		return store.View{}, err
 	}
 	v := rq.cfg.Store.View()
 	if first, isRepeated := rq.cfg.Store.Outcome(rq.write.ID.Key); isRepeated {
 		var err error
 		if v, err = rq.cfg.Store.At(first.Rev - 1); err != nil {
-			return visible.View{}, api.ErrOutcomeUnknown
+			return store.View{}, api.ErrOutcomeUnknown
 		}
 	}
-	return rq.visible(v), nil
+	return v, nil
 }
 
 // stepsOfMark returns the steps that write or delete the mark of an instance, and wake its server. They fail

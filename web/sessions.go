@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -76,9 +77,9 @@ const leaseHeader = "Doozer-Lease-Ms"
 
 // renewSession renews a session for another lease.
 func (rq *request) renewSession() error {
-	name, err := rq.parseSession()
-	if err != nil {
-		return err
+	name, q := rq.parseSession()
+	if q.err != nil {
+		return q.err
 	}
 	for _, header := range pageHeaders() { // No browser shows this answer, and the security headers would double its size.
 		delete(rq.w.Header(), header.name)
@@ -89,6 +90,7 @@ func (rq *request) renewSession() error {
 		return err
 	}
 	rq.write.Renewed = api.RenewedAt(v, name)
+	var err error
 	if text := rq.r.Header.Get(leaseHeader); text == "" {
 		err = rq.commitSession(name, store.Clobber, 0, "")
 	} else if leastMS, invalid := strconv.ParseUint(text, 10, 63); invalid == nil {
@@ -178,15 +180,31 @@ func epochOf(v store.View, line []ctl.Fork) string {
 }
 
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if
-// there is no such session.
+// there is no such session. With the parameter place, it requires that this file has the revision token.
 func (rq *request) endSession() error {
-	name, err := rq.parseSession("id", "stamp")
-	if err != nil {
-		return err
+	name, q := rq.parseSession("id", "stamp", "revoke", "place", "token")
+	revokes, place, token := q.flag("revoke"), q.values.Get("place"), q.number("token")
+	if (place == "") != (token == 0) {
+		q.fail("the parameters place and token go together")
 	}
-	rev, err := rq.commitDeletion(store.Del, ctl.Sessions+"/"+name, false)
+	if q.err != nil {
+		return q.err
+	}
+
+	steps := []store.Step{{Kind: store.Del, Path: ctl.Sessions + "/" + name, Rev: store.Clobber}}
+	if place != "" {
+		steps = append(steps, store.Step{Kind: store.Check, Path: place, Rev: token})
+	}
+	if revokes {
+		v, err := rq.stateBeforeWrite()
+		if err != nil {
+			return err
+		}
+		steps = append(steps, planRevocation(v, name).Steps()...)
+	}
+	rev, err := rq.commitSteps(steps, false)
 	if err != nil {
-		return err
+		return api.WithoutStep(err)
 	}
 
 	ended := ctl.Ended + "/" + name
@@ -199,10 +217,23 @@ func (rq *request) endSession() error {
 	return rq.send(written{Rev: rev})
 }
 
+// planRevocation returns the revocation of a session. It has no files if the session has ended in v.
+func planRevocation(v store.View, name string) lockqueue.Revocation {
+	r := lockqueue.Revocation{Session: name, Lease: api.LeaseOf(v, name)}
+	if hasSession(v, name) {
+		_, r.LeaseRev = v.Stat(ctl.SessionLease(name))
+		for link := range v.Owned(ctl.Links, name) {
+			r.Files = append(r.Files, ctl.Linked(link))
+		}
+	}
+	return r
+}
+
 // parseSession returns the session that a URL names. known lists the allowed parameters. It also reads
 // the write's id from the parameters id and stamp.
-func (rq *request) parseSession(known ...string) (name string, err error) {
-	name, q := rq.r.PathValue("session"), rq.parseQuery(known...)
+func (rq *request) parseSession(known ...string) (name string, q *query) {
+	name, q = rq.r.PathValue("session"), rq.parseQuery(known...)
 	rq.parseWriteID(q)
-	return name, cmp.Or(api.CheckSession(name), q.err)
+	q.err = cmp.Or(api.CheckSession(name), q.err)
+	return name, q
 }

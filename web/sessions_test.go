@@ -444,3 +444,28 @@ func TestRenewalHasNoHeadersOfPage(t *testing.T) {
 		assert.Equal(t, "", got.header.Get(header.name), header.name)
 	}
 }
+
+func TestRevokedSessionKeepsItsPlaces(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	w.set(ctl.Sessions+"/S", "1")
+	w.set(ctl.SessionLease("S"), "for 16s")
+	for _, file := range []string{"/lock/S-1", "/online/a"} {
+		w.set(file, "S")
+		w.set(ctl.Links+file, "S")
+	}
+	_, token := w.View().Get("/lock/S-1")
+	revoke := url + "/v1/sessions/S?revoke=1&place=/lock/S-1"
+	assert.Equal(t, 400, call(t, "DELETE", revoke, "").status)
+	got := call(t, "DELETE", fmt.Sprint(revoke, "&token=", token+1), "")
+	assert.T(t, strings.Contains(got.body, "REV_MISMATCH") && hasSession(w.View(), "S"), got.body)
+
+	answered := make(chan int)
+	go func() { answered <- call(t, "DELETE", fmt.Sprint(revoke, "&token=", token), "").status }()
+	poll.Until(t, "the session ends", func() bool { return !hasSession(w.View(), "S") })
+	place, _ := w.View().Get(ctl.Links + "/lock/S-1")
+	other, _ := w.View().Get(ctl.Links + "/online/a")
+	_, rev := w.View().Get("/lock/S-1")
+	assert.Equal(t, []any{"for 16s", "S", token}, []any{string(place), string(other), rev})
+	w.del(ctl.Ended + "/S")
+	assert.Equal(t, 200, <-answered)
+}

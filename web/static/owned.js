@@ -123,7 +123,8 @@ function limitOf({ text = "" }, session) {
 
 // The holders of locks, semaphores and elections: [{ path, waiting, rank, limit, file, token, session, by, value }].
 // A directory is a lock if its files have the names that clients give to their places in a queue.
-export function locksOf({ tree, sessions }) {
+// The place of an ended session has a TTL instead of a session, and keeps its turn until it expires.
+export function locksOf({ tree, sessions, links }) {
   const queues = new Map();
   for (const [name, { label, files }] of sessions) {
     for (const path of files) {
@@ -136,6 +137,11 @@ export function locksOf({ tree, sessions }) {
       const value = file.text === name || limit > 1 ? "" : (file.text ?? "");
       queues.get(lock).push({ file: path, token: file.rev, session: name, by: label || name, value, limit });
     }
+  }
+  for (const [path, link] of links) {
+    const queue = link.startsWith("for ") && queues.get(path.slice(0, path.lastIndexOf("/")));
+    const file = queue && tree.find(path)?.file;
+    if (file) queue.push({ file: path, token: file.rev, session: "", by: "no session: it expires", value: "", limit: limitOf(file, file.text?.split(" ")[0]) });
   }
   return [...queues]
     .flatMap(([path, queue]) => {

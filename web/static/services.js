@@ -10,10 +10,10 @@ import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { format } from "./moment.js";
 import { concernsInstances, concernsSessions, countsOf, instanceOf, locksOf, ownersOf, servicesOf } from "./owned.js";
+import { requestWrite } from "./resend.js";
 import { format as addressOf } from "./route.js";
 import { SessionLabels } from "./session-labels.js";
 import { Table, write } from "./table.js";
-import { commit } from "./undo.js";
 import { plural } from "./value.js";
 
 const MOST = 500; // rows of a table
@@ -160,7 +160,7 @@ export class ServicesView {
       Value: { stored: value },
       Token: String(token),
       Waiting: String(waiting),
-      "": this.isRestricted ? "" : { text: "End session", act: () => this.#endHolder(lock, sessions.get(session).files.length) },
+      "": this.isRestricted || !session ? "" : { text: "End session", act: () => this.#endHolder(lock, sessions.get(session).files.length) },
     };
     return { lock: path, session, texts: [path, by, value, token], cells };
   }
@@ -168,13 +168,19 @@ export class ServicesView {
   // Ends the session of a lock's holder, unless it has released the lock meanwhile.
   async #endHolder({ path, file, token, session, by }, files) {
     const details = [
-      "The holder may still run. The next one gets the lock at once, so both can work at the same time. Stop the holder first if you can.",
+      "The holder may still run. It loses the lock when it hears from the cluster.",
       `The session's locks and services end with it: ${plural(files, "file")} in all.`,
     ];
-    if (!(await confirmAction({ question: `End the session of ${by}, which holds ${path}?`, details, action: "End the session" }))) return;
-    const steps = [{ op: "check", path: file, rev: token }, { op: "del", path: `/ctl/sess/${session}`, rev: -1 }];
-    const end = () => commit({ files: [steps] });
-    write(this.#notice, await attempt(`The session of ${by} has ended.`, end, `${by} no longer holds ${path}. No session was ended.`));
+    const when = element("select", "field");
+    when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
+    const field = element("label", "reason-field", "Pass its locks on");
+    field.append(when);
+    if (!(await confirmAction({ question: `End the session of ${by}, which holds ${path}?`, details, action: "End the session", field }))) return;
+
+    const query = new URLSearchParams({ revoke: when.value, place: file, token: String(token) });
+    const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
+    const later = when.value === "1" ? " Its locks pass on within its lease and lock-delay." : "";
+    write(this.#notice, await attempt(`The session of ${by} has ended.${later}`, end, `${by} no longer holds ${path}. No session was ended.`));
     this.#notice.focus(); // the button now stands for the next holder
   }
 }

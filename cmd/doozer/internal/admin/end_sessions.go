@@ -15,8 +15,6 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
-	"github.com/ha/doozer/internal/sys/wait"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -36,10 +34,10 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
     would end 41201 sessions of jobs, and delete 1 file
     $ doozer end-sessions -f -unused jobs
 
-- Locks become free at once, although their holders may still run. Stop these
-  programs first, or keep their sessions with -unused.
-- With -unused, a session still ends if it takes its first lock in the last
-  milliseconds before. The command then warns of it.
+- A lock passes on once its holder has had time to stop: see
+  "doozer help doc/sessions.md#end-a-session".
+- -unused spares a session that gets a file while the command runs. Exit status
+  5: the tree changes too often to ensure that.
 - For clients without a user, give their address, as "doozer status" prints it.
 - The user may have been removed.
 - Sessions that begin after the list was read stay.
@@ -47,8 +45,9 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		isDryRun := fs.Bool("dry-run", false, "print the sessions and all their files, and end nothing")
 		onlyUnused := fs.Bool("unused", false, "only the sessions that have no file")
+		now := subcmd.NowFlag(fs)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return endSessions(ctx, inv, args[0], *onlyUnused, *isDryRun)
+			return endSessions(ctx, inv, args[0], ending{onlyUnused: *onlyUnused, now: *now}, *isDryRun)
 		}
 	},
 	Complete: subcmd.ByPosition(userOrGroup),
@@ -65,7 +64,7 @@ type usersSession struct {
 // sessionsPlan has the sessions to end, by name.
 type sessionsPlan map[string]*usersSession
 
-func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyUnused, isDryRun bool) error {
+func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, e ending, isDryRun bool) error {
 	if !isDryRun && !inv.Force && !cli.IsTerminal(inv.In) {
 		return subcmd.UsageError("standard input is not a terminal, so end-sessions cannot ask: " +
 			"-dry-run shows the sessions, and -f ends them without confirmation")
@@ -84,9 +83,8 @@ func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyU
 	} else if err != nil {
 		return err
 	}
-	var owners *newOwners
-	if onlyUnused {
-		owners = &newOwners{rev, make(map[string]string)}
+	e.plan, e.rev = plan, rev
+	if e.onlyUnused {
 		maps.DeleteFunc(plan, func(_ string, s *usersSession) bool { return len(s.files) > 0 })
 	}
 
@@ -107,7 +105,7 @@ func endSessions(ctx context.Context, inv *subcmd.Invocation, user string, onlyU
 		}
 	}
 
-	if err := plan.carryOut(ctx, inv, owners); err != nil {
+	if err := e.carryOut(ctx, inv); err != nil {
 		return fmt.Errorf("not all sessions have ended, so repeat the command: %w", err)
 	}
 	if err := disks.AwaitSaved(ctx); err != nil {
@@ -155,58 +153,16 @@ func planSessions(ctx context.Context, inv *subcmd.Invocation, user string, rev 
 		if err != nil {
 			return nil, err
 		}
-		if owner := plan[string(f.Value)]; owner != nil && !slices.Contains(owner.files, f.Path) {
-			owner.files = append(owner.files, f.Path)
-		}
+		plan.addFile(string(f.Value), f.Path)
 	}
 	return plan, nil
 }
 
-// newOwners finds the sessions that get a file while the command runs. No step of a transaction can
-// require that a session has no file, because a new link changes no other file of its session. So the
-// command asks directly before each transaction.
-type newOwners struct {
-	rev   int64             // the changes up to this revision were read
-	files map[string]string // a file of each such session, by the session's name
-}
-
-// fileOf returns a file that a session has got, or "". o may be nil.
-func (o *newOwners) fileOf(session string) string {
-	if o == nil {
-		return ""
+// addFile notes a file of a session, if the plan has that session.
+func (plan sessionsPlan) addFile(session, file string) {
+	if owner := plan[session]; owner != nil && !slices.Contains(owner.files, file) {
+		owner.files = append(owner.files, file)
 	}
-	return o.files[session]
-}
-
-// update reads the changes up to the present, unless o is nil.
-func (o *newOwners) update(ctx context.Context, c *client.Client) error {
-	if o == nil {
-		return nil
-	}
-	present, err := c.Rev(ctx)
-	if err != nil {
-		return err
-	}
-	for _, dir := range []string{store.OldLockDir, ctl.Links} {
-		filter := proto.LogFilter{From: o.rev + 1, Detail: store.MaxPath}
-		for more := true; more; {
-			page, err := c.Log(ctx, dir, filter)
-			if err != nil {
-				return err
-			}
-			if page.First > filter.From || len(page.Missing) > 0 {
-				return errors.New("the node no longer has all changes since the list of sessions")
-			}
-			for _, change := range page.Changes {
-				if change.Op == "set" && change.Detail != nil {
-					o.files[string(change.Detail.Value)] = ctl.Linked(change.Path)
-				}
-			}
-			filter, more = filter.After(page), page.More
-		}
-	}
-	o.rev = present
-	return nil
 }
 
 // sessionsSummary is the output of end-sessions.
@@ -262,73 +218,6 @@ func (sum *sessionsSummary) printPreview(inv *subcmd.Invocation) {
 	}
 }
 
-// endedAtOnce is how many sessions end in one transaction. Each takes two steps.
-const endedAtOnce = client.MostSteps / 4
-
-// carryOut ends the sessions, and waits until the cluster has deleted their files. Unless owners is nil, it
-// removes the sessions from the plan that have got a file before their turn.
-func (plan sessionsPlan) carryOut(ctx context.Context, inv *subcmd.Invocation, owners *newOwners) error {
-	for names := range slices.Chunk(slices.Collect(maps.Keys(plan)), endedAtOnce) {
-		if err := owners.update(ctx, inv.Client); err != nil {
-			return err
-		}
-		var batch []*usersSession
-		for _, name := range names {
-			if file := owners.fileOf(name); file != "" {
-				inv.Warn("the session %s stays, because it has got the file %s meanwhile", name, file)
-				delete(plan, name)
-			} else {
-				batch = append(batch, plan[name])
-			}
-		}
-		if err := endTogether(ctx, inv.Writer(), batch); err != nil {
-			return err
-		}
-	}
-	if err := owners.update(ctx, inv.Client); err != nil {
-		return err
-	}
-	for name, s := range plan {
-		if file := owners.fileOf(name); file != "" {
-			inv.Warn("the session %s got the file %s just before its end: its program may still rely on it", name, file)
-			s.files = append(s.files, file)
-		}
-	}
-
-	for {
-		isLeft, err := plan.hasLeftovers(ctx, inv.Client)
-		if err != nil || !isLeft {
-			return err
-		}
-		if !wait.Sleep(ctx, subcmd.Pause) {
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// endTogether ends sessions in one transaction. It leaves out those that have ended meanwhile, whose
-// names another client may have taken.
-func endTogether(ctx context.Context, c *client.Client, batch []*usersSession) error {
-	for len(batch) > 0 {
-		txn := new(client.Txn)
-		for _, s := range batch {
-			if s.created > 0 {
-				txn.Compare(s.path, client.Created, client.Equal, s.created)
-			} else {
-				txn.Check(s.path, client.Clobber)
-			}
-			txn.Del(s.path, client.Clobber)
-		}
-		_, err := c.Commit(ctx, txn)
-		step, hasStep := client.FailedStep(err)
-		if !hasStep || !errors.Is(err, client.ErrRevMismatch) {
-			return err
-		}
-		batch = slices.Delete(batch, step/2, step/2+1)
-	}
-	return nil
-}
-
 // hasLeftovers reports whether the cluster is still cleaning up after one of the sessions.
 func (plan sessionsPlan) hasLeftovers(ctx context.Context, c *client.Client) (bool, error) {
 	for f, err := range c.Walk(ctx, ctl.Ended+"/*") {
@@ -340,7 +229,7 @@ func (plan sessionsPlan) hasLeftovers(ctx context.Context, c *client.Client) (bo
 }
 
 // warnOfSessions says that a removed user has sessions left. They end with their leases, which can be
-// very long. To end them now would free locks that their holders still rely on.
+// very long.
 func warnOfSessions(ctx context.Context, inv *subcmd.Invocation, user string) {
 	count, last := 0, time.Time{}
 	for f, err := range inv.Client.Walk(ctx, ctl.Sessions+"/*") {

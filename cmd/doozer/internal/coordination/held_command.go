@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -156,6 +157,7 @@ func (h *heldCommand) runWhile(well context.Context) error {
 func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*heldCommand) error) (err error) {
 	var l *client.Lock
 	dir, elects := c.args[0], len(c.args) > 1
+	defer h.leaveAfterEnd(dir)
 	stop := explainWait(ctx, h.inv, dir)
 	switch {
 	case elects:
@@ -175,7 +177,9 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 		// Name a stray file that blocks the queue. For an election or a semaphore, the client's error may
 		// not name it, since the client does not look behind the waiters of a semaphore.
 		if elects || c.holders > 1 {
-			if file := findOtherFile(ctx, h.inv, dir); file != "" {
+			if file, expires := findOtherFile(ctx, h.inv, dir); expires {
+				err = fmt.Errorf("%s %s: %s is in the way until it expires", h.inv.Verb.Name, dir, file)
+			} else if file != "" {
 				err = fmt.Errorf("%s %s: %s", h.inv.Verb.Name, dir, ctl.ObstacleText(file))
 			}
 		}
@@ -203,6 +207,25 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 		_ = l.Unlock(ctx) // if this fails, the end of the session releases the lock
 	}
 	return err
+}
+
+// leaveLimit is how long leaveAfterEnd waits for the cluster, whose outage may have ended the session.
+const leaveLimit = 2 * time.Second
+
+// leaveAfterEnd deletes the session's place in the queue at dir if the session has ended. No command may
+// run any more. After a lockqueue.Revocation the place would block the queue for a whole lease, and it does
+// so if this fails.
+func (h *heldCommand) leaveAfterEnd(dir string) {
+	if h.session.Err() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveLimit)
+	defer cancel()
+	for place, err := range h.inv.Client.Walk(ctx, dir+"/"+h.session.Name()+"-*") {
+		if err == nil {
+			_ = h.inv.Client.Del(ctx, place.Path, place.Rev)
+		}
+	}
 }
 
 // delayExpiry extends the session's expiry by -grace. So if this process is partitioned, its command is

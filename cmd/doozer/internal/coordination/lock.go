@@ -59,7 +59,9 @@ const otherFileReported = 2 * time.Second
 func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	later := time.AfterFunc(otherFileReported, func() {
-		if file := findOtherFile(ctx, inv, dir); file != "" {
+		if file, expires := findOtherFile(ctx, inv, dir); expires {
+			inv.Report("waiting until %s expires", file)
+		} else if file != "" {
 			inv.Report("waiting until %s is deleted: a lock or an election needs a directory of its own", file)
 		}
 	})
@@ -69,26 +71,28 @@ func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop 
 	}
 }
 
-// findOtherFile returns a file in a directory that belongs to no session, or "".
-func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) string {
+// findOtherFile returns a file in a directory that belongs to no session, or "". expires reports whether the
+// file has a TTL, as the place of a revoked session has.
+func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) (file string, expires bool) {
 	for f, err := range inv.Client.Walk(ctx, dir+"/*") {
 		if err != nil {
-			return ""
+			return "", false
 		}
-		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // a place in a semaphore always has a session
+		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // a place in a semaphore is no stray file
 			continue
 		}
 		link, rev, err := inv.Client.Get(ctx, ctl.Links+f.Path)
-		if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != client.Missing && !isLifetime {
+		_, hasTTL := ctl.ParseLifetime(string(link))
+		if err != nil || rev != client.Missing && !hasTTL {
 			continue
 		}
 		// Read the file again: its entry in ctl.Links, which names its session, may be missing only
 		// because both were just deleted.
 		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev {
-			return f.Path
+			return f.Path, hasTTL
 		}
 	}
-	return ""
+	return "", false
 }
 
 func setupLocking(fs *flag.FlagSet) subcmd.Action {
@@ -143,8 +147,11 @@ func campaign(
 		if err == nil && ctl.NewPlace(now.Path, now.Value, now.Token).Limit > 1 {
 			return nil, client.ErrHoldersDiffer
 		}
-		if err != nil || now.Token != 0 || findOtherFile(ctx, inv, dir) != "" {
+		if err != nil || now.Token != 0 {
 			return nil, cmp.Or(err, client.ErrLocked)
+		}
+		if other, _ := findOtherFile(ctx, inv, dir); other != "" {
+			return nil, client.ErrLocked
 		}
 		var stop context.CancelCauseFunc
 		ctx, stop = context.WithCancelCause(ctx)
@@ -250,9 +257,11 @@ var LocksVerb = subcmd.Verb{
 
 - SINCE: how long ago the holder requested the lock, or "-" if unknown.
 - A semaphore has a row for each holder, which ends as in "(2 of 3)".
-- A file without a session that blocks waiters has a row too. Delete that file.
-- To break a lock, end the holder's session, which deletes all its files:
-  "doozer del /ctl/sess/<session> -1".
+- A directory stands for all locks below it.
+- A file without a session that blocks waiters has a row too. Delete that file,
+  unless it expires: its holder may still be stopping.
+- To break a lock, end the holder's session: "doozer rm /ctl/sess/<session>".
+  See "doozer help doc/sessions.md#end-a-session".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",
   and the number of its present holders in "held". A file that blocks the queue
   has an empty "session", and its path in "obstacle".
@@ -277,8 +286,9 @@ type holder struct {
 	Since    string `json:"since,omitempty"` // when the holder asked for the lock
 	jsonlines.Body
 
-	at    time.Time // the same as Since; zero if the cluster does not know it
-	place ctl.Place
+	at      time.Time // the same as Since; zero if the cluster does not know it
+	place   ctl.Place
+	expires bool // the blocking file has a TTL
 }
 
 // newLock returns the lock with a queue that is not empty.
@@ -318,7 +328,9 @@ func (l lock) addRows(t *subcmd.Table) {
 		if !h.at.IsZero() {
 			ago = max(0, time.Since(h.at)).Round(time.Second).String()
 		}
-		if h.Obstacle != "" {
+		if h.expires {
+			label = h.Obstacle + " is in the way until it expires"
+		} else if h.Obstacle != "" {
 			label = h.Obstacle + " is in the way"
 		} else if l.Limit > 1 {
 			label = fmt.Sprintf("%s (%d of %d)", cmp.Or(label, "-"), i+1, l.Limit)
@@ -343,7 +355,10 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 		return err
 	}
 	if len(locks) == 0 && len(args) > 0 {
-		explainNoLocks(ctx, inv, o, glob)
+		search := client.Search{Glob: subcmd.GlobOf(glob), NoFiles: true}
+		if _, err := inv.Client.Search(ctx, search, inv.ReadOptions()...); errors.Is(err, client.ErrPermission) {
+			return fmt.Errorf("locks %s: %w", glob, client.ErrPermission)
+		}
 	}
 
 	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
@@ -352,18 +367,6 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	}
 	t.Print()
 	return nil
-}
-
-// explainNoLocks warns if a glob matches no lock because the user may not read it, or because it names a
-// directory above the locks.
-func explainNoLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob string) {
-	_, err := inv.Client.Search(ctx, client.Search{Glob: subcmd.GlobOf(glob), NoFiles: true}, inv.ReadOptions()...)
-	isBelow := func(file string) bool { return strings.HasPrefix(ctl.LockOf(file, o.links[file]), glob+"/") }
-	if slices.ContainsFunc(o.files, isBelow) {
-		inv.Warn("%s is a directory of locks; to list them: doozer locks %[1]s/", glob)
-	} else if errors.Is(err, client.ErrPermission) {
-		inv.Warn("locks %s: %v", glob, client.ErrPermission)
-	}
 }
 
 // readLocks returns the locks that match a glob. A directory is a lock if its files have the names
@@ -377,7 +380,7 @@ func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob stri
 	seen := make(map[string]bool)
 	for _, file := range o.files {
 		dir := ctl.LockOf(file, o.links[file])
-		if dir == "" || seen[dir] || !matches.Match(dir) && dir+"/" != glob {
+		if dir == "" || seen[dir] || !matches.Match(dir) && !strings.HasPrefix(dir+"/", subcmd.DirPrefix(glob)) {
 			continue
 		}
 		seen[dir] = true
@@ -404,7 +407,7 @@ func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir strin
 		h := holder{Session: session, Token: f.Rev, place: ctl.NewPlace(f.Path, f.Value, f.Rev)}
 		h.at, _ = f.Origin()
 		if session == "" {
-			h.Obstacle = f.Path
+			h.Obstacle, h.expires = f.Path, o.hasTTL[f.Path]
 			queue = append(queue, h)
 			continue
 		}

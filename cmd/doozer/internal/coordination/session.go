@@ -133,8 +133,9 @@ func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) erro
 // owners are the sessions and the files that belong to them, as of one revision.
 type owners struct {
 	*subcmd.SessionSet
-	links map[string]string // from the path of a file to its session
-	files []string          // the keys of links, in the order of a walk
+	links  map[string]string // from the path of a file to its session
+	files  []string          // the keys of links, in the order of a walk
+	hasTTL map[string]bool   // the paths of the files that have a TTL instead of a session
 }
 
 // describe returns the label and deadline of the named session, which must exist.
@@ -158,7 +159,7 @@ func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 		return nil, err
 	}
 
-	o := &owners{SessionSet: sessions, links: make(map[string]string)}
+	o := &owners{SessionSet: sessions, links: make(map[string]string), hasTTL: make(map[string]bool)}
 	for f, err := range inv.Client.Walk(ctx, ctl.Links+"/**", at...) {
 		if err != nil {
 			return nil, err
@@ -171,6 +172,8 @@ func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
 		if lives {
 			o.links[path] = session
 			o.files = append(o.files, path)
+		} else if ctl.SessionOfLink(session) == "" {
+			o.hasTTL[path] = true
 		}
 	}
 	return o, nil

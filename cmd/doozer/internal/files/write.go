@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/store"
 )
 
 const replaceHelp = "let empty input, or broken JSON or YAML, replace the value"
@@ -107,10 +108,15 @@ var DelVerb = subcmd.Verb{
 
 - Deleting a missing file succeeds. "doozer rm" needs no revision.
 - A directory disappears with its last file. See also "doozer deldir".
+- Deleting /ctl/sess/<session> ends that session. Its locks pass on once their
+  holder has had time to stop: see "doozer help doc/sessions.md#end-a-session".
 - Exit status 5: the file is newer than <rev>.
 `,
-	Run: func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-		return deleteFile(ctx, inv, args[0], *inv.Rev)
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		now := subcmd.NowFlag(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return deleteFile(ctx, inv, args[0], *inv.Rev, *now)
+		}
 	},
 }
 
@@ -127,10 +133,15 @@ var RmVerb = subcmd.Verb{
 - To delete only an unchanged file, use "doozer del".
 - Exit status 22: no such file. 21: it is a directory; use "doozer deldir".
 `,
-	Run: removeFile,
+	Setup: func(fs *flag.FlagSet) subcmd.Action {
+		now := subcmd.NowFlag(fs)
+		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+			return removeFile(ctx, inv, args, *now)
+		}
+	},
 }
 
-func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string, now bool) error {
 	if !inv.Force {
 		switch _, rev, err := inv.Client.Stat(ctx, args[0]); {
 		case err != nil:
@@ -139,11 +150,16 @@ func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 			return fmt.Errorf("rm %s: %w", args[0], client.ErrNoEnt)
 		}
 	}
-	return deleteFile(ctx, inv, args[0], client.Clobber)
+	return deleteFile(ctx, inv, args[0], client.Clobber, now)
 }
 
-func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
-	err := inv.Writer().Del(ctx, path, rev)
+// deleteFile deletes a file. If that is a session, now frees its locks at once.
+func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, now bool) (err error) {
+	if store.IsSession(path) && !now {
+		err = inv.RevokeSession(ctx, path, rev)
+	} else {
+		err = inv.Writer().Del(ctx, path, rev)
+	}
 	if errors.Is(err, client.ErrIsDir) {
 		return fmt.Errorf("%w: deldir deletes a directory", err)
 	}

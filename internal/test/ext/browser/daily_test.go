@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/cdproto/security"
@@ -298,9 +299,14 @@ func (d *dailyWork) endLock() {
 	b.untilSays("#services .notice", "No session was ended.")
 	b.until(serviceRows+"[1]", "No locks are held")
 
-	_, err = session.Lock(ctx, "/app/migration")
+	// The place outlasts the session, so the next holder waits.
+	lock, err = session.Lock(ctx, "/app/migration")
 	assert.Equal(d.t, nil, err)
+	assert.Equal(d.t, nil, session.DelayExpiry(ctx, time.Hour))
 	b.press("End session")
 	b.press("End the session")
+	b.untilSays("#services .notice", "Its locks pass on within")
+	_, ttl, err := d.db.TimeLeft(ctx, lock.Path())
+	assert.T(d.t, err == nil && ttl > time.Hour, ttl, err)
 	b.until(serviceRows+".slice(1)", []any{"No locks are held", "Nothing matches the filter"})
 }

@@ -1,0 +1,145 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
+	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// ending ends the sessions of a plan.
+type ending struct {
+	onlyUnused bool // -unused
+	now        bool // -now
+
+	plan sessionsPlan
+	rev  int64 // the plan has the files that its sessions have got up to this revision
+}
+
+const (
+	// endedAtOnce is how many sessions end in one transaction. Each takes two steps.
+	endedAtOnce = client.MostSteps / 4
+	// maxConflicts is how many transactions in a row may fail because of other writes, before the command
+	// gives up.
+	maxConflicts = 1000
+)
+
+// carryOut ends the sessions, and waits until the cluster has deleted their files.
+func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) error {
+	for todo, conflicts := slices.Collect(maps.Keys(e.plan)), 0; len(todo) > 0; {
+		if conflicts == maxConflicts {
+			return subcmd.Mismatchf("the tree changes too often: pause its busiest writer, or leave out -unused")
+		}
+		if err := e.readNewFiles(ctx, inv); err != nil {
+			return err
+		}
+		rest, err := e.endFirst(ctx, inv, todo)
+		if err != nil {
+			return err
+		}
+		if conflicts++; len(rest) < len(todo) {
+			conflicts = 0
+		}
+		todo = rest
+	}
+
+	for {
+		isLeft, err := e.plan.hasLeftovers(ctx, inv.Client)
+		if err != nil || !isLeft {
+			return err
+		}
+		if !wait.Sleep(ctx, subcmd.Pause) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// readNewFiles adds the files that the sessions have got since e.rev to the plan.
+func (e *ending) readNewFiles(ctx context.Context, inv *subcmd.Invocation) error {
+	present, err := inv.Client.Rev(ctx)
+	if err != nil {
+		return err
+	}
+	for _, dir := range []string{store.OldLockDir, ctl.Links} {
+		filter := proto.LogFilter{From: e.rev + 1, Detail: store.MaxPath}
+		for more := true; more; {
+			page, err := inv.Client.Log(ctx, dir, filter)
+			if err != nil {
+				return err
+			}
+			if page.First > filter.From || len(page.Missing) > 0 {
+				return errors.New("the node no longer has all changes since the list of sessions")
+			}
+			for _, change := range page.Changes {
+				if change.Op == "set" && change.Detail != nil {
+					e.plan.addFile(string(change.Detail.Value), ctl.Linked(change.Path))
+				}
+			}
+			filter, more = filter.After(page), page.More
+		}
+	}
+	e.rev = present
+	return nil
+}
+
+// endFirst tries to end the first sessions of todo in one transaction, and returns the sessions that remain
+// to be ended. A session that has ended meanwhile is left out, because another client may have taken its
+// name. With -unused, a session that has got a file is removed from the plan.
+func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []string) (rest []string, _ error) {
+	txn, n := new(client.Txn), 0
+	var revocation lockqueue.Revocation // of the first session; one with locks needs a transaction of its own
+	for ; n < min(len(todo), endedAtOnce) && len(revocation.Places()) == 0; n++ {
+		name, s := todo[n], e.plan[todo[n]]
+		if e.onlyUnused && len(s.files) > 0 {
+			inv.Report("the session %s stays, because it has got the file %s meanwhile", name, s.files[0])
+			delete(e.plan, name)
+			return slices.Delete(todo, n, n+1), nil
+		}
+		if !e.now {
+			r, err := inv.PlanRevocation(ctx, name, s.files)
+			if err != nil {
+				return nil, err
+			}
+			if n > 0 && len(r.Places()) > 0 {
+				break
+			}
+			revocation = r
+		}
+		s.addEnd(txn)
+	}
+	if e.onlyUnused {
+		// No step can require that a session has no file, because a new file changes nothing else of its
+		// session. So the transaction requires that no file at all was written since e.rev.
+		txn.CompareRange(client.Range{Dir: "/"}, client.Revision, client.Less|client.Equal, e.rev)
+	}
+
+	_, err := inv.Writer().Commit(ctx, subcmd.AddRevocation(txn, revocation))
+	switch step, hasStep := client.FailedStep(err); {
+	case err == nil:
+		inv.ReportRevocation(revocation)
+		return todo[n:], nil
+	case !hasStep || !errors.Is(err, client.ErrRevMismatch):
+		return nil, err
+	case step/2 < n:
+		return slices.Delete(todo, step/2, step/2+1), nil
+	}
+	return todo, nil
+}
+
+// addEnd adds the two steps that end the session. They fail if it has ended meanwhile.
+func (s *usersSession) addEnd(txn *client.Txn) {
+	if s.created > 0 {
+		txn.Compare(s.path, client.Created, client.Equal, s.created)
+	} else {
+		txn.Check(s.path, client.Clobber)
+	}
+	txn.Del(s.path, client.Clobber)
+}

@@ -2,7 +2,6 @@ package coordination
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"path"
@@ -51,6 +50,9 @@ Otherwise /ctl/unhealthy/<path> says why.
   command keeps running, and is registered again.
 - Without -start-anyway, the command starts only when the cluster serves. A
   refused registration stops the command.
+- If another process has registered the path, the command starts first. It takes
+  the path over when it has run for 3 s, and passes its checks. With the same
+  address, or an unusable one, it waits until the path is free.
 - Exit status 75: another process registered the path, and the command was
   stopped.
 - See also "doozer help commands".
@@ -61,6 +63,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 		fs.Func("drain", "wait this `time` between unlisting the service and stopping the command", s.setDrain)
 		fs.BoolVar(&s.startAnyway, "start-anyway", false,
 			"start the command at once, and register it as soon as the cluster serves")
+		fs.BoolVar(&s.replace, "replace", false, "take the path from another process at once, which stops its command")
 		return s.runRegistered
 	},
 }
@@ -73,6 +76,7 @@ type service struct {
 	failure     latestFailure
 	drain       time.Duration
 	startAnyway bool
+	replace     bool
 	isUnusable  bool        // DNS, templates or Prometheus would skip the instance: see services.CheckRegistered
 	isDrained   atomic.Bool // "doozer drain" has taken the instance out of rotation
 }
@@ -133,10 +137,10 @@ func (s *service) warnOfValue(inv *subcmd.Invocation) {
 	}
 }
 
-// register creates the registration.
+// register creates the registration. It returns nil if the command has to start first: see registerInTurn.
 func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client.Registration, error) {
 	if s.startAnyway {
-		return s.registerInBackground(inv, inv.ClientConfig(true))
+		return nil, subcmd.CheckAddress(inv.ClientConfig(true), inv.Addr)
 	}
 
 	dir, id := path.Split(s.file)
@@ -145,6 +149,11 @@ func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client
 	}
 	var r *client.Registration
 	err := inv.StartWithQuorum(ctx, true, func(ctx context.Context) (err error) {
+		if !s.replace {
+			if predecessor, err := s.readPredecessor(ctx, inv.Client); predecessor != nil || err != nil {
+				return err
+			}
+		}
 		if s.health.check.Run == nil {
 			r, err = inv.Client.Register(ctx, dir, id, s.value)
 		} else {
@@ -158,28 +167,8 @@ func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client
 // registerInBackground creates a registration with a connection of its own, and returns at once.
 func (s *service) registerInBackground(inv *subcmd.Invocation, cfg client.Config) (*client.Registration, error) {
 	cfg.Log = inv.NewReachLog()
-	err := subcmd.CheckAddress(cfg, inv.Addr)
-	if err != nil {
-		return nil, err
-	}
 	dir, id := path.Split(s.file)
 	return cfg.RegisterInBackground(inv.Addr, dir, id, s.value, s.health.check)
-}
-
-// awaitRegistered waits for the first registration, and prints a note if that takes long.
-func awaitRegistered(ctx context.Context, inv *subcmd.Invocation, r *client.Registration) (ok bool) {
-	soon, cancel := context.WithTimeout(ctx, inv.Timeouts.Away)
-	defer cancel()
-	state, err := r.AwaitChange(soon, client.SessionInDoubt)
-	if !errors.Is(err, context.DeadlineExceeded) {
-		return state == client.SessionAlive
-	}
-	inv.Report("the service is not registered yet; waiting for the cluster")
-	state, _ = r.AwaitChange(ctx, client.SessionInDoubt)
-	if state == client.SessionAlive {
-		inv.Report("the service is registered")
-	}
-	return state == client.SessionAlive
 }
 
 func (s *service) reportHealth(inv *subcmd.Invocation, reason error) {

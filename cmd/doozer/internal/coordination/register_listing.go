@@ -23,8 +23,9 @@ const minRelistPause = time.Second
 // the command survives a SIGINT that is not its stop signal.
 type serviceListing struct {
 	*service
-	inv      *subcmd.Invocation
-	stopping atomic.Bool // the stop signal has arrived, so the service is never listed again
+	inv       *subcmd.Invocation
+	stopping  atomic.Bool // the stop signal has arrived, so the service is never listed again
+	isAwaited atomic.Bool // a message has said that the service is not registered yet
 
 	mu        sync.Mutex           // held during the wait of -drain, which thus delays signals
 	current   *client.Registration // nil while the service is unlisted
@@ -63,10 +64,13 @@ func (s *service) runListed(inv *subcmd.Invocation, r *client.Registration) erro
 
 // keepListed reports the state of r while the command runs, and registers the service again if the
 // command survives a SIGINT that is not its stop signal. If the command has to be stopped, it returns an
-// error, after the wait of -drain.
+// error, after the wait of -drain. r is nil if the service is still to be registered.
 func (l *serviceListing) keepListed(running context.Context, r *client.Registration) (err error) {
+	if r == nil {
+		r, err = l.registerInTurn(running)
+	}
 	for isRelisted := false; r != nil; isRelisted = true {
-		if awaitRegistered(running, l.inv, r) {
+		if l.awaitRegistered(running, r) {
 			printDoubts(running, l.inv, r)
 		}
 		if running.Err() != nil {

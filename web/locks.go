@@ -143,6 +143,9 @@ func (rq *request) contend(path string, q *query) error {
 	if err != nil {
 		return err
 	}
+	if !hasSession(rq.cfg.Store.View(), name) { // Its place can outlast it: see lockqueue.Revocation.
+		return api.ErrNoSession
+	}
 
 	status := http.StatusAccepted
 	if state.Held = hasTurn && rq.isSaved(state.seen, waitEnds); state.Held {

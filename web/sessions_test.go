@@ -469,3 +469,19 @@ func TestRevokedSessionKeepsItsPlaces(t *testing.T) {
 	w.del(ctl.Ended + "/S")
 	assert.Equal(t, 200, <-answered)
 }
+
+func TestRevokedSessionGetsNoLock(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	w.set(ctl.Sessions+"/S", "1")
+	lock := url + "/v1/locks/lock?session=S"
+	assert.Equal(t, 200, call(t, "POST", lock, "").status)
+
+	w.set(ctl.Links+"/lock/S-http", "for 16s")
+	w.del(ctl.Sessions + "/S")
+	want := call(t, "POST", url+"/v1/locks/other?session=S", "")
+	assert.NotEqual(t, 200, want.status)
+	for _, wait := range []string{"", "&wait=1"} {
+		got := call(t, "POST", lock+wait, "")
+		assert.Equal(t, want.status, got.status, got.body)
+	}
+}

@@ -326,9 +326,9 @@ func (n *growthNode) deleteDir(dir string) error {
 // keyFile returns the file of a key of doozer-etcd. All keys begin with "k".
 func keyFile(i int) string { return fmt.Sprintf("/keys/k%07d", i) }
 
-// startEtcdAPI starts a doozer-etcd, and returns a client of it.
+// startEtcdAPI starts a doozer-etcd, and returns a client of it that does not log in.
 func (n *growthNode) startEtcdAPI() (*clientv3.Client, error) {
-	addr, err := n.addEtcdAPI(n.ctx, n.bench.doozerEtcd, "-a", n.node.Addr, "-dir", "/keys")
+	addr, err := n.addEtcdAPI(n.ctx, n.bench.doozerEtcd, "-a", n.node.Addr, "-dir", "/keys", "-users-only=false")
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func checkElectionUnit(t *testing.T, b *booted) {
 
 	b.mustRun("systemctl", "stop", "billing")
 	assert.Equal(t, "Result=success", b.showUnit("billing", "Result"))
-	assert.Equal(t, "", b.mustRun("doozer", "find", "/billing/leader/*"))
+	assert.Equal(t, "", b.mustRun("DOOZER_RWSECRET=secret", "doozer", "find", "/billing/leader/*"))
 }
 
 // One unit lists a server while it runs, and the other takes that list to nginx.

@@ -97,6 +97,8 @@ func helpTopics() []cli.Topic {
 }
 
 const aboutExits = `- With 127, look for "no quorum" or "permission denied" in the message.
+- With -o json, the line for 5, 64 and 65 is a JSON object with the fields
+  "error" and "status".
 - After 74, 124, 130 or "outcome unknown", a write may or may not have happened.
 - After a signal doozer cleans up, and exits by that signal. A shell shows 128
   plus its number, and systemd sees a clean stop.

@@ -49,7 +49,7 @@ func runArgs(inv *subcmd.Invocation, args []string) (status int, by os.Signal) {
 		err = flushErr
 	}
 
-	status = subcmd.ReportError(inv.Errs, inv.File.Explain(err, inv.Addr))
+	status = inv.ReportError(inv.File.Explain(err, inv.Addr))
 	if by = inv.EndedBy(err); by != nil {
 		status = proc.Status(by)
 	}

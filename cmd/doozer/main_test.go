@@ -176,7 +176,8 @@ func fails(ts *testscript.TestScript, _ bool, args []string) {
 	if notice, rest, _ := strings.Cut(line, "\n"); args[0] == "124" && strings.HasSuffix(notice, "i/o timeout; waiting") {
 		line = rest // on a busy machine, a limit of milliseconds can end during the dial
 	}
-	if !strings.HasPrefix(line, "doozer: ") || strings.Index(line, "\n") != len(line)-1 {
+	isError := strings.HasPrefix(line, "doozer: ") || slices.Contains(args, "json") && strings.HasPrefix(line, `{"error":"`)
+	if !isError || strings.Index(line, "\n") != len(line)-1 {
 		ts.Fatalf("standard error is not one line: %q", line)
 	}
 	if out := ts.ReadFile("stdout"); out != "" {

@@ -87,9 +87,15 @@ func (g Given) ChooseWithoutFile() (string, error) {
 	return cmp.Or(addr, g.Addr, defaultAddr), nil
 }
 
+// ConflictError says that a client file and an address name different clusters.
+type ConflictError string
+
+// Error implements error.
+func (e ConflictError) Error() string { return string(e) }
+
 func errOtherAddress(path string, f *File, source string) error {
-	return fmt.Errorf("the client file %s is only for %s, and %s has another address: leave one of them out",
-		path, f.Addr(), source)
+	return ConflictError(fmt.Sprintf("the client file %s is only for %s, and %s has another address: "+
+		"leave one of them out", path, f.Addr(), source))
 }
 
 func (g Given) value(variable string) string { return textfile.Value(g.Getenv(variable)) }

@@ -37,7 +37,7 @@ func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 
 // Choose reads the client file that applies, sets its CA in tls, and returns the address to dial. addr
 // is the value of -a, or "". A misspelt variable is a usage error, because the tool would fall back to
-// another cluster, another secret, or no TLS.
+// another cluster, another secret, or no TLS. So are a file and an address of different clusters.
 func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
 	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
 	c.flagTLS, c.given = *tls, clientfile.Given{
@@ -51,6 +51,9 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 	}
 	if errors.As(err, new(clientfile.MisspeltError)) {
 		return "", cli.Usagef("%v Rename or unset it, or name a client file with -client-file", err)
+	}
+	if errors.As(err, new(clientfile.ConflictError)) {
+		return "", cli.UsageError(err.Error())
 	}
 
 	c.isUnasked = c.File != nil && c.given.Addr != "" && !isNamed

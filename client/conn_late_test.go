@@ -26,7 +26,7 @@ func TestLateCallMovesClientAndWatches(t *testing.T) {
 	} {
 		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 			assert.Equal(t, nil, errorOf(w.set()))
-			go w.c.Wait(t.Context(), "/x", 1)
+			go w.c.Wait(t.Context(), "/x*", 1)
 			time.Sleep(lateAfter / 2)
 			w.freeze()
 			begun := time.Now()
@@ -64,7 +64,7 @@ func TestYoungCallFollowsMove(t *testing.T) {
 func TestWaitingCallsAreNeverLate(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.freeze()
-		go w.c.Wait(t.Context(), "/x", 1)
+		go w.c.Wait(t.Context(), "/x*", 1)
 		go w.c.Get(t.Context(), "/x", At(1000))
 		go w.c.Checkin(t.Context(), "s", Clobber)
 		time.Sleep(2 * time.Second)

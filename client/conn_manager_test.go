@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 
@@ -239,11 +240,11 @@ func TestCutOffNodeIsLeft(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
 		c.conns.nodes.setAddr("b", "b:1")
-		watch, err := c.Watch(t.Context(), "/x", 7)
+		watch, err := c.Watch(t.Context(), "/x*", 7)
 		assert.Equal(t, nil, err)
 		w.do("b:1", func(a *fakeMember) {
 			a.answer = func(q *proto.Request) []*proto.Response {
-				if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x" {
+				if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x*" {
 					return nil
 				}
 				assert.Equal(t, int64(7), q.GetRev())

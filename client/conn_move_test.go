@@ -3,19 +3,21 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 
 // forgetHistory has a node keep no history of /x.
 func forgetHistory(a *fakeMember) {
 	a.answer = func(q *proto.Request) []*proto.Response {
-		if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x" {
+		if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x*" {
 			return nil
 		}
 		return []*proto.Response{refusalOf(q, proto.Response_TOO_LATE, "")}
@@ -25,7 +27,7 @@ func forgetHistory(a *fakeMember) {
 // keepHistory has a node know of a change to /x at revision 8.
 func keepHistory(a *fakeMember) {
 	a.answer = func(q *proto.Request) []*proto.Response {
-		if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x" {
+		if q.GetVerb() != proto.Request_WATCH || q.GetPath() != "/x*" {
 			return nil
 		}
 		return []*proto.Response{eventFor(q, 5, "/x", "", 8)}
@@ -107,7 +109,7 @@ func TestTooLateEverywhere(t *testing.T) {
 		var wg sync.WaitGroup
 		for i := range 100 {
 			wg.Go(func() {
-				watch, err := c.Watch(t.Context(), "/x", int64(1+i%3))
+				watch, err := c.Watch(t.Context(), "/x*", int64(1+i%3))
 				assert.Equal(t, nil, err)
 				_, err = watch.Next()
 				assert.T(t, errors.Is(err, ErrTooLate), err)
@@ -139,7 +141,7 @@ func TestTooLateAfterVainMove(t *testing.T) {
 		w.do("a:1", forgetHistory)
 		w.do("b:1", keepHistory)
 		w.do("b:1", func(a *fakeMember) { a.refuse = false })
-		watch, err := c.Watch(t.Context(), "/x", 3)
+		watch, err := c.Watch(t.Context(), "/x*", 3)
 		assert.Equal(t, nil, err)
 		ev, err := watch.Next()
 		assert.Equal(t, nil, err)
@@ -160,7 +162,7 @@ func TestEndDuringMove(t *testing.T) {
 			w.do("a:1", func(a *fakeMember) {
 				a.answer = func(q *proto.Request) []*proto.Response {
 					switch {
-					case q.GetVerb() == proto.Request_WATCH && q.GetPath() == "/x":
+					case q.GetVerb() == proto.Request_WATCH && q.GetPath() == "/x*":
 						return []*proto.Response{refusalOf(q, proto.Response_TOO_LATE, "")}
 					case q.GetVerb() == proto.Request_GET && !q.GetLocal():
 						return []*proto.Response{refusalOf(q, proto.Response_OTHER, "no quorum")}
@@ -177,7 +179,7 @@ func TestEndDuringMove(t *testing.T) {
 				exp = context.Canceled
 			}
 
-			watch, err := c.Watch(ctx, "/x", 3)
+			watch, err := c.Watch(ctx, "/x*", 3)
 			assert.Equal(t, nil, err)
 			var wg sync.WaitGroup
 			ends := func(f func() error) {
@@ -229,7 +231,7 @@ func historySince(from int64) func(*fakeMember) {
 	return func(a *fakeMember) {
 		a.answer = func(q *proto.Request) []*proto.Response {
 			switch {
-			case q.GetPath() != "/x":
+			case !strings.HasPrefix(q.GetPath(), "/x"):
 				return nil
 			case q.Rev != nil && q.GetRev() < from:
 				return []*proto.Response{refusalOf(q, proto.Response_TOO_LATE, "")}
@@ -250,7 +252,7 @@ var pastReads = map[string]func(t *testing.T, c *Client, rev int64, opts ...Read
 		return err
 	},
 	"wait": func(t *testing.T, c *Client, rev int64, _ ...ReadOption) error {
-		_, err := c.Wait(t.Context(), "/x", rev)
+		_, err := c.Wait(t.Context(), "/x*", rev)
 		return err
 	},
 	"walk": func(t *testing.T, c *Client, rev int64, opts ...ReadOption) error {

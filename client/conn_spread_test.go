@@ -173,7 +173,7 @@ func TestCrowdAsksLittle(t *testing.T) {
 		w.do("a:1", namesSpread(50))
 		progress, _ = askedInAMinute(time.Second / 10)
 		assert.T(t, progress >= 10 && progress <= 12, progress)
-		_, err := c.WatchPrevious(t.Context(), "/cached", 1) // it keeps the usual pace
+		_, err := c.WatchPrevious(t.Context(), "/cached*", 1) // it keeps the usual pace
 		assert.Equal(t, nil, err)
 		progress, _ = askedInAMinute(time.Second / 10)
 		assert.T(t, progress >= 48, progress)

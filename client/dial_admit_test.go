@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 
@@ -35,7 +36,7 @@ func nodeWithID(id string, revs ...int64) func(*fakeMember) {
 				r := answerTo(q, 3)
 				r.Value, r.Rev = []byte(id), ptr[int64](2)
 				return []*proto.Response{r}
-			case q.GetVerb() == proto.Request_WATCH && q.GetPath() == "/x":
+			case q.GetVerb() == proto.Request_WATCH && q.GetPath() == "/x*":
 				for _, rev := range revs {
 					if rev >= q.GetRev() {
 						rs = append(rs, eventFor(q, 5, "/x", id, rev))
@@ -191,7 +192,7 @@ func TestWatchOutlivesForeignCluster(t *testing.T) {
 			cfg := w.config()
 			cfg.Admit = onlyOurs
 			c := w.client(cfg, "a:1", "b:1")
-			watch, err := c.Watch(t.Context(), "/x", 5)
+			watch, err := c.Watch(t.Context(), "/x*", 5)
 			assert.Equal(t, nil, err)
 			expectRevs(t, watch, 5, 6)
 

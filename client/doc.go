@@ -192,7 +192,7 @@
 //
 // # Warnings
 //
-// Some mistakes cannot be errors, such as a directory in place of a glob, or a read of a mirror that has
+// Some mistakes cannot be errors, such as a duration without its unit, or a read of a mirror that has
 // ended. The client reports each of them once, to Config.Log or else to slog.Default().
 //
 // # Errors

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+
 	"github.com/ha/doozer/proto"
 )
 
@@ -46,7 +47,7 @@ func TestFullOfWatches(t *testing.T) {
 				w.do(addr, keepHistory)
 			}
 		}
-		seen, err := c.Watch(t.Context(), "/x", 8)
+		seen, err := c.Watch(t.Context(), "/x*", 8)
 		assert.Equal(t, nil, err)
 		ev, err := seen.Next()
 		assert.Equal(t, nil, err)
@@ -57,7 +58,7 @@ func TestFullOfWatches(t *testing.T) {
 			w.do(addr, noRoom)
 		}
 		time.Sleep(time.Minute)
-		in, err := c.Watch(t.Context(), "/y", 8)
+		in, err := c.Watch(t.Context(), "/y*", 8)
 		assert.Equal(t, nil, err)
 		_, err = in.Next()
 		assert.T(t, errors.Is(err, ErrFull), err)

@@ -128,7 +128,7 @@ func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
 		if m == nil {
 			return def, errors.New("decode: the view is not from a mirror")
 		}
-		dir, isTree := strings.CutSuffix(m.glob, "/**")
+		dir, isTree := strings.CutSuffix(m.filesGlob(), "/**")
 		if !isTree || hasWildcard(dir) {
 			return def, fmt.Errorf(`decode: the glob must be a directory with "/**" added, not %q`, m.glob)
 		}

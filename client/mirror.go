@@ -26,6 +26,7 @@ type Mirror struct {
 	client *Client     // with a saved copy, nil until the mirror has connected to a node
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
+	isDir  atomic.Bool // glob is the path of a directory; this stays set while the directory is empty
 	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
@@ -54,8 +55,8 @@ type Mirror struct {
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
 // node has accepted to report their changes. If all nodes that it asks have too many watches, the
-// error is [ErrFull]. The files of a directory are "/dir/**": the plain "/dir" matches none, and causes a
-// warning.
+// error is [ErrFull]. The path of a directory stands for all files below it. A path at which there is
+// nothing yet stands for a file, so write "/dir/**" if the directory may be empty.
 //
 // The mirror lasts until ctx ends or Close is called, and then keeps its last files. So ctx must not have
 // a timeout. To limit only the start, cancel ctx from a timer that you stop afterwards:
@@ -129,12 +130,39 @@ func (m *Mirror) reportTo(log *mistakeLog) {
 	m.pattern, _ = store.CompileGlob(m.glob) // a node refuses an invalid glob
 }
 
-func (m *Mirror) selection() selection { return selection{glob: m.glob, root: m.keeper != nil} }
+// filesGlob returns the glob that matches the mirror's files.
+func (m *Mirror) filesGlob() string {
+	if m.isDir.Load() {
+		return globBelow(m.glob)
+	}
+	return m.glob
+}
+
+// readView is Client.readAll for the mirror's files. It notices if the glob is a directory.
+func (m *Mirror) readView(ctx context.Context, round int, again func(error) bool) (*View, error) {
+	for {
+		glob := m.filesGlob()
+		view, err := m.client.readAll(ctx, selection{glob: glob, root: m.keeper != nil}, round, again)
+		if err != nil || view.Len() > 0 || view.rev == 0 {
+			return view, err
+		}
+		switch isDir, err := m.client.isDirectory(ctx, glob, view.readOption()); {
+		case again(err):
+			round++
+		case err != nil:
+			return nil, err
+		case !isDir:
+			return view, nil
+		default:
+			m.isDir.Store(true)
+		}
+	}
+}
 
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
 func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 	for round := 0; ; round++ {
-		view, err := m.client.readAll(ctx, m.selection(), round, isTooLate)
+		view, err := m.readView(ctx, round, isTooLate)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -354,7 +382,7 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 
 		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
 		begun = time.Now()
-		view, err := m.client.readAll(ctx, m.selection(), round, isTransient)
+		view, err := m.readView(ctx, round, isTransient)
 		if err != nil {
 			return err
 		}
@@ -475,7 +503,7 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 // no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 	return m.client.newWatch(ctx, v.cluster, &watchCursor{
-		glob: m.glob, from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
+		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
 	})
 }
 

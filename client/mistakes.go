@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/meta/services"
-	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -113,55 +112,16 @@ func (l *mistakeLog) checkInstanceID(service, id string) {
 	}
 }
 
-func hasWildcard(glob string) bool { return strings.ContainsAny(glob, "*?") }
-
-// checkGlob warns if a glob can match no file: it is the path of a directory, or it selects the files
-// below a file. opts are those of the read that has found no file.
+// checkGlob warns if a glob selects the files below a file, and so can match none. opts are those of the
+// read that has found no file.
 func (c *Client) checkGlob(ctx context.Context, glob string, opts ...ReadOption) {
-	log, path := c.conns.cfg.mistakes, globBase(glob)
-	if path == "" || !log.shouldCheck(ctx, "glob", glob) {
+	log, path := c.conns.cfg.mistakes, strings.TrimSuffix(strings.TrimSuffix(glob, "/**"), "/*")
+	if path == "" || path == glob || hasWildcard(path) || !log.shouldCheck(ctx, "glob", glob) {
 		return
 	}
-	if _, rev, err := c.Stat(ctx, path, append([]ReadOption{Local()}, opts...)...); err == nil {
-		log.judgeGlob(glob, rev)
+	if _, rev, err := c.Stat(ctx, path, append([]ReadOption{Local()}, opts...)...); err == nil && rev > 0 {
+		log.warnFirst(path, "a glob selects the files below a file, so it matches none", "glob", glob, "file", path)
 	}
-}
-
-// judgeGlob is checkGlob, given the revision that Stat returns for the glob's base.
-func (l *mistakeLog) judgeGlob(glob string, rev int64) {
-	switch path := globBase(glob); {
-	case path == glob && rev == Dir:
-		l.warnOnce("a glob is a directory, so it matches no file",
-			"glob", glob, "try", strings.TrimSuffix(glob, "/")+"/**")
-	case path != glob && rev > 0:
-		l.warnFirst(path, "a glob selects the files below a file, so it matches none", "glob", glob, "file", path)
-	}
-}
-
-// globBase returns a glob without a final "/*" or "/**", or "" if the rest has a wildcard.
-func globBase(glob string) string {
-	base := strings.TrimSuffix(strings.TrimSuffix(glob, "/**"), "/*")
-	if hasWildcard(base) {
-		return ""
-	}
-	return base
-}
-
-// checkWatched is checkGlob for the glob of a watch or a wait, which does not wait for the result. It
-// checks only a glob without a wildcard: a watch may well expect a directory in place of a file.
-func (c *Client) checkWatched(ctx context.Context, glob string) {
-	log := c.conns.cfg.mistakes
-	if hasWildcard(glob) || !log.shouldCheck(ctx, "glob", glob) {
-		return
-	}
-	c.conns.startBackground(func() {
-		stat := localCall(proto.Request_STAT)
-		stat.setPath(glob)
-		// Only the current node is asked, so that a late answer does not move the client.
-		if r := c.conns.current.Load().roundTrip(c.conns.ctx, stat); r.err == nil {
-			log.judgeGlob(glob, r.rev)
-		}
-	})
 }
 
 // checkEmptyDir warns if the path of a service, an election or a barrier is wrong. The caller has found
@@ -179,7 +139,7 @@ func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) {
 	switch entries, rev, err := c.Stat(ctx, dir, view.readOption()); {
 	case err != nil:
 	case rev > 0:
-		log.warnFirst(dir, msg, "path", dir, "is", "a file") // the key of judgeGlob, for the same mistake
+		log.warnFirst(dir, msg, "path", dir, "is", "a file") // the key of checkGlob, for the same mistake
 	case rev == Dir && entries > 0:
 		log.warnOnce(msg, "path", dir, "is", "a directory with only subdirectories")
 	}
@@ -216,6 +176,9 @@ func (m *Mirror) isShuttingDown(err error) bool {
 // checkCovered warns if the program looks for a path that the mirror can never have.
 func (m *Mirror) checkCovered(path string) {
 	if m == nil || m.mistakes == nil || m.pattern.Match(path) && !hasWildcard(path) {
+		return
+	}
+	if m.isDir.Load() && strings.HasPrefix(path, strings.TrimSuffix(m.glob, "/")+"/") && !hasWildcard(path) {
 		return
 	}
 	if !m.isMissReported.Swap(true) {

@@ -80,36 +80,7 @@ func mirrorSlip(want string, end func(context.Context) (context.Context, func())
 	}}
 }
 
-const directoryForGlob = "glob=/flags try=/flags/**"
-
 var slips = map[string]slip{
-	"Mirror of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return errorOf(c.Mirror(ctx, "/flags"))
-	}},
-	"Watch of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return errorOf(c.Watch(ctx, "/flags", 0))
-	}},
-	"WatchPrevious of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return errorOf(c.WatchPrevious(ctx, "/flags", 0))
-	}},
-	"Wait for a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		rev, err := c.Rev(ctx)
-		go c.Wait(ctx, "/flags", rev)
-		return err
-	}},
-	"PastChanges of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		rev, _ := c.Rev(ctx)
-		return firstStep(c.PastChanges(ctx, "/flags", rev, rev))
-	}},
-	"Walk of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return firstStep(c.Walk(ctx, "/flags"))
-	}},
-	"WalkInfo of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return firstStep(c.WalkInfo(ctx, "/flags"))
-	}},
-	"Search of a directory": {directoryForGlob, func(ctx context.Context, c *Client) error {
-		return errorOf(c.Search(ctx, Search{Glob: "/flags"}))
-	}},
 	"Mirror below a file": {"file=/file", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Mirror(ctx, "/file/**"))
 	}},
@@ -135,13 +106,13 @@ var slips = map[string]slip{
 		}
 		return err
 	}},
-	"a client for each call": {directoryForGlob, func(ctx context.Context, c *Client) error {
+	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
 		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
 		if err != nil {
 			return err
 		}
 		defer own.Close()
-		return firstStep(own.Walk(ctx, "/flags"))
+		return firstStep(own.Walk(ctx, "/file/*"))
 	}},
 
 	"Services of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
@@ -397,10 +368,10 @@ func TestConfigLogGetsMistakes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cfg := Config{Log: slog.New(slog.NewTextHandler(&own, nil)), MaxBackoff: 5}
 		c := dialClient(t, cfg, startSlipNode(t))
-		require.Value(c.Mirror(t.Context(), "/flags"))(t)
+		require.Value(c.Mirror(t.Context(), "/file/*"))(t)
 		c.Close()
 	})
-	assert.T(t, strings.Contains(own.String(), directoryForGlob), own.String())
+	assert.T(t, strings.Contains(own.String(), "file=/file"), own.String())
 	assert.T(t, strings.Contains(own.String(), "name=Config.MaxBackoff value=5ns"), own.String())
 	assert.Equal(t, "", takeLog())
 }

@@ -270,13 +270,13 @@ func TestQuietWatchMovesFromThePresent(t *testing.T) {
 		var from int64
 		w.do("a:1", func(a *fakeMember) {
 			a.answer = func(q *proto.Request) []*proto.Response {
-				if q.GetPath() == "/quiet" {
+				if q.GetPath() == "/quiet*" {
 					from = q.GetRev()
 				}
 				return nil
 			}
 		})
-		go c.Wait(t.Context(), "/quiet", 1)
+		go c.Wait(t.Context(), "/quiet*", 1)
 		time.Sleep(2 * maxProbeInterval)
 		w.do("a:1", func(*fakeMember) { assert.Equal(t, int64(51), from) })
 	})

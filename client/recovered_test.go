@@ -293,11 +293,11 @@ func TestWatchFindsNodeWithHistory(t *testing.T) {
 			time.AfterFunc(vainPause/10, func() { w.do("g:1", func(a *fakeMember) { a.refuse = false }) })
 
 			if verb == proto.Request_WAIT {
-				ev, err := c.Wait(t.Context(), "/x", rev)
+				ev, err := c.Wait(t.Context(), "/x*", rev)
 				assert.Equal(t, []any{int64(rev), nil}, []any{ev.Rev, err})
 				return
 			}
-			watch, err := c.Watch(t.Context(), "/x", rev)
+			watch, err := c.Watch(t.Context(), "/x*", rev)
 			assert.Equal(t, nil, err)
 			expectChange(t, watch, rev)
 		})
@@ -330,7 +330,7 @@ func TestWaitIsTooLateSoon(t *testing.T) {
 			synctest.Wait()
 			c.conns.nodes.replaceFound(map[string]string{"a:1": "a:1", "b:1": "b:1"})
 			began := time.Now()
-			_, err := c.Wait(t.Context(), "/x", rev)
+			_, err := c.Wait(t.Context(), "/x*", rev)
 			assert.T(t, errors.Is(err, ErrTooLate), err)
 			assert.T(t, time.Since(began) <= 3*vainPause/2, time.Since(began))
 		}

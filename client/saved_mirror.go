@@ -234,6 +234,9 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		files = append(files, File{Path: f.Path, Value: f.Value, Rev: f.Rev})
 	}
 	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
+	if len(files) > 0 && !hasWildcard(k.mirror.glob) && files[0].Path != k.mirror.glob {
+		k.mirror.isDir.Store(true)
+	}
 	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time}
 	rejected := k.mirror.checkView(ctx, view) // the copy may be from a program with another check
 	if rejected != nil {

@@ -90,8 +90,16 @@ func (c *Client) finishSearch(ctx context.Context, o *openSearch) (Page, error) 
 		if err != nil {
 			return Page{}, callError(proto.Request_WALK, s.Glob, err)
 		}
-		if len(p.Files) == 0 && p.Count == 0 && !hasWildcard(s.Glob) {
-			c.checkGlob(ctx, s.Glob, opts...)
+		// A search that asks about permissions means the path itself.
+		isEmpty := len(p.Files) == 0 && p.Count == 0 && (s.Count || !s.NoFiles)
+		if isEmpty && !s.SomeReadable && !s.AllReadable {
+			if isDir, err := c.isDirectory(ctx, s.Glob, opts...); err != nil {
+				return Page{}, callError(proto.Request_WALK, s.Glob, err)
+			} else if isDir {
+				s.Glob = globBelow(s.Glob)
+				o = c.beginSearch(ctx, s, opts, nil)
+				continue
+			}
 		}
 		return p, nil
 	}

@@ -234,7 +234,7 @@ func TestQueueNeverEmpty(t *testing.T) {
 	}()
 
 	for _, held := range []int64{1, maxQueue / 2, maxQueue - 1} {
-		w, err := c.Watch(shortContext(t), "/a", 1)
+		w, err := c.Watch(shortContext(t), "/a*", 1)
 		assert.Equal(t, nil, err)
 		s := w.stream
 		for rev := int64(1); rev <= 20*maxQueue; rev++ {
@@ -325,7 +325,7 @@ func TestWatchEndsWithContext(t *testing.T) {
 	c, p := pipeClient(t)
 	ctx, cancel := context.WithCancel(shortContext(t))
 	failed := make(chan error, 1)
-	w, err := c.Watch(ctx, "/a", 5)
+	w, err := c.Watch(ctx, "/a*", 5)
 	assert.Equal(t, nil, err)
 	q := p.expect(proto.Request_WATCH)
 	assert.Equal(t, int64(5), q.GetRev())
@@ -353,7 +353,7 @@ func TestWatchFromNow(t *testing.T) {
 		p.send(eventFor(q, 5, "/a", "", q.GetRev()), refusalOf(q, proto.Response_TOO_LATE, ""))
 	}()
 
-	w, err := c.Watch(shortContext(t), "/a", 0)
+	w, err := c.Watch(shortContext(t), "/a*", 0)
 	assert.Equal(t, nil, err)
 	ev, err := w.Next()
 	assert.Equal(t, nil, err)
@@ -373,7 +373,7 @@ func TestWatchProgress(t *testing.T) {
 		}
 	}()
 
-	w, err := c.WatchPrevious(shortContext(t), "/a", 5)
+	w, err := c.WatchPrevious(shortContext(t), "/a*", 5)
 	assert.Equal(t, nil, err)
 	sub := w.stream.latest
 	sub.takeReply(reply{flags: 5, rev: 6, path: "/a"})
@@ -397,7 +397,7 @@ func TestReplacedRequestIsIgnored(t *testing.T) {
 		}
 	}()
 
-	w, err := c.Watch(shortContext(t), "/a", 5)
+	w, err := c.Watch(shortContext(t), "/a*", 5)
 	assert.Equal(t, nil, err)
 	s := w.stream
 	old := s.latest

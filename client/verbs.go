@@ -135,10 +135,13 @@ func (c *Client) Self(ctx context.Context) (id string, err error) {
 
 // Wait returns the first change, at revision rev or later, to a file that matches glob. Past
 // changes count. If the nodes no longer have the history since rev, the error is [ErrTooLate]. A
-// rev below 1 counts as 1.
+// rev below 1 counts as 1. The path of a directory is as for [Client.Watch].
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
-	c.checkWatched(ctx, glob)
-	return c.waitForEvent(ctx, glob, rev)
+	watched, err := c.watchedGlob(ctx, glob, max(rev, 1))
+	if err != nil {
+		return Event{}, callError(proto.Request_WAIT, glob, err)
+	}
+	return c.waitForEvent(ctx, watched, rev)
 }
 
 // waitForEvent is Wait for a glob that the package has built itself.

@@ -40,7 +40,8 @@ func newFile(r *reply) File {
 }
 
 // Walk returns the files that match glob, depth first and in byte order of the names. All of them
-// are from one revision: the one of [At], or the latest. The iterator ends after the first error.
+// are from one revision: the one of [At], or the latest. The iterator ends after the first error. The path
+// of a directory stands for all files below it.
 //
 // The loop may be slow. If it is slower than the node, the walk continues on a connection of its
 // own, and the node keeps the revision for it until the walk ends.
@@ -99,7 +100,7 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 			if err == nil {
 				cur := new(start)
 				cur.opts, cur.fixed = pinned, fixed
-				for r, failure := range c.replies(ctx, from, cur) {
+				for r, failure := range c.listReplies(ctx, from, cur) {
 					if err = failure; err != nil {
 						break
 					}
@@ -119,6 +120,28 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 				c.checkGlob(ctx, start.path, pinned...)
 			}
 			return
+		}
+	}
+}
+
+// listReplies is replies for a listing. If a walk finds no file at the path of a directory, it continues
+// with the files below it.
+func (c *Client) listReplies(ctx context.Context, from *cluster, cur *listCursor) iter.Seq2[reply, error] {
+	return func(yield func(reply, error) bool) {
+		below, isEmpty := *cur, true
+		for r, err := range c.replies(ctx, from, cur) {
+			if isEmpty = false; !yield(r, err) {
+				return
+			}
+		}
+		if !isEmpty || below.verb != proto.Request_WALK {
+			return
+		}
+		if isDir, err := c.isDirectory(ctx, below.path, below.opts...); err != nil {
+			yield(reply{}, err)
+		} else if isDir {
+			below.path = globBelow(below.path)
+			c.replies(ctx, from, &below)(yield)
 		}
 	}
 }

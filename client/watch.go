@@ -64,6 +64,9 @@ type Watch struct {
 // called on it or on the client. Use one of the first two, because an open watch takes resources at
 // the node.
 //
+// The path of a directory stands for all files below it. A path at which there is nothing yet stands for
+// a file, so write "/dir/**" if the directory may be empty.
+//
 // A watch survives lost connections. On the next node it continues after the last change that it
 // returned. If that node lags behind, the watch waits. While there are no changes, the client asks
 // the node every Config.Keepalive how far the watch has come, and later continues from there. It
@@ -81,7 +84,6 @@ type Watch struct {
 //
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	c.checkWatched(ctx, glob)
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev})
 }
 
@@ -89,7 +91,6 @@ func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, err
 // Its events have Previous. While there are no changes, it also returns events without a Path, one
 // for each Config.Keepalive or two: all changes up to the event's Rev were returned before.
 func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	c.checkWatched(ctx, glob)
 	c.conns.needsProgress.Store(true)
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
 }
@@ -99,10 +100,12 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 // [Watch.Next].
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		if !hasWildcard(glob) {
-			c.checkGlob(ctx, glob)
+		watched, err := c.watchedGlob(ctx, glob, max(from, 1))
+		if err != nil {
+			yield(Event{}, callError(proto.Request_WATCH, glob, err))
+			return
 		}
-		cur := &watchCursor{glob: glob, from: max(from, 1), until: &to, forOthers: true}
+		cur := &watchCursor{glob: watched, from: max(from, 1), until: &to, forOthers: true}
 		for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
 			if err != nil {
 				yield(Event{}, callError(proto.Request_WATCH, glob, err))
@@ -116,7 +119,10 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 }
 
 // watchFrom opens a watch at the cursor, or after the present revision if the cursor has none.
-func (c *Client) watchFrom(ctx context.Context, cur watchCursor) (*Watch, error) {
+func (c *Client) watchFrom(ctx context.Context, cur watchCursor) (_ *Watch, err error) {
+	if cur.glob, err = c.watchedGlob(ctx, cur.glob, cur.from); err != nil {
+		return nil, callError(proto.Request_WATCH, cur.glob, err)
+	}
 	if cur.from != 0 {
 		return c.newWatch(ctx, c.conns.currentCluster(), &cur)
 	}

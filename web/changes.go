@@ -49,6 +49,9 @@ func (rq *request) serveChanges() error {
 		q.fail("the parameter skip needs the parameter before, unless it is 0")
 	}
 	if q.flag("journal") {
+		if kindIn(rq.visible(rq.cfg.Store.View()), glob) == store.Dir {
+			glob = globBelow(glob)
+		}
 		wanted := past.LogQuery{Path: glob.String(), LogFilter: proto.LogFilter{Clients: ofClients, Skip: skip}}
 		keeps := func(path string) bool { return glob.Match(path) && !except.Match(path) }
 		local := q.flag("local")
@@ -61,7 +64,7 @@ func (rq *request) serveChanges() error {
 		step := past.LogStep{Changes: limit, Splits: splits, Time: past.LogPause, Keeps: keeps}
 		return rq.serveJournal(wanted, before, step)
 	}
-	v, err := rq.viewOfGlob(q, glob)
+	v, err := rq.viewOfGlob(q, &glob)
 	if err != nil {
 		return err
 	}

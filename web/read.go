@@ -132,12 +132,9 @@ func (rq *request) serveWalk() error {
 	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values")
 	search := store.Search{Glob: q.glob(), After: q.values.Get("after")}
 	limit, whole := q.limit(maxWalk), q.flag("values")
-	v, err := rq.viewOfGlob(q, search.Glob)
+	v, err := rq.viewOfGlob(q, &search.Glob)
 	if err != nil {
 		return err
-	}
-	if rq.isDirectory(search.Glob) {
-		rq.w.Header().Set(directoryHeader, "1")
 	}
 	if whole {
 		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {

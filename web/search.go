@@ -49,7 +49,7 @@ func (rq *request) serveSearch() error {
 		return errSearchEnded
 	}
 	defer release()
-	v, err := rq.viewOfGlob(q, search.Glob)
+	v, err := rq.viewOfGlob(q, &search.Glob)
 	if err != nil {
 		return err
 	}

@@ -232,7 +232,11 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 		st.meter.Watches.Add(1)
 		defer st.meter.Watches.Add(-1)
 	}
-	changes, release, err := st.openWatch(ctx, st.who, w.spec)
+	spec := w.spec
+	if st.isOfDirectory(ctx, st.who, spec, false) {
+		spec.glob = globBelow(spec.glob)
+	}
+	changes, release, err := st.openWatch(ctx, st.who, spec)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (rq *request) serveWatch() error {
 	}
 
 	rq.w.Header().Set(positionHeader, spec.after.String())
-	if rq.isDirectory(glob) {
+	if spec.after.isOfDir {
 		rq.w.Header().Set(directoryHeader, "1")
 	}
 	if check := rq.r.Header.Get(checkHeader); check != "" {
@@ -57,7 +57,7 @@ func (rq *request) serveWatch() error {
 	}
 	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: period}
 	w.client = rq.balanced()
-	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !glob.MatchesStatusFiles()
+	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !spec.glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
 	return rq.serveDetached(w.run, release)
 }
@@ -69,9 +69,6 @@ const (
 	// positionHeader has the position after which a watch begins. Only nodes that serve shared
 	// streams send it.
 	positionHeader = "Doozer-Position"
-
-	// directoryHeader says that a glob is the path of a directory, so it matches no file below that.
-	directoryHeader = "Doozer-Directory"
 )
 
 // acceptWatch answers a request that only asks whether a watch can begin. check is the value of its
@@ -85,15 +82,6 @@ func (rq *request) acceptWatch(check string) error {
 	}
 	rq.w.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-func (rq *request) isDirectory(glob store.Glob) bool {
-	path, ok := glob.Path()
-	if !ok {
-		return false
-	}
-	_, rev := rq.visible(rq.cfg.Store.View()).Get(path)
-	return rev == store.Dir
 }
 
 // beatHeader has the milliseconds between two heartbeats of a watch: the preferred period in a request,
@@ -167,6 +155,11 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 		return watchSpec{}, err
 	}
 	spec := watchSpec{glob: glob, after: after, seen: after.lastRev()}
+	if rq.isOfDirectory(rq.ctx, rq.who, spec, rq.r.Header.Get("Last-Event-ID") == "") {
+		spec.glob = globBelow(glob)
+		spec.after, _ = rq.watchStart(spec.glob, rev) // the same header has just been valid
+		spec.after.isOfDir, spec.seen = true, spec.after.lastRev()
+	}
 	if text := rq.r.Header.Get(seenHeader); text != "" {
 		seen, err := strconv.ParseUint(text, 10, 63)
 		if err != nil {
@@ -247,8 +240,14 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 }
 
 func (w *watchStream) addChange(ev *store.Event) {
-	w.sent = positionAfter(ev, w.changes)
+	w.moveTo(positionAfter(ev, w.changes))
 	w.encodeChange(&w.out, ev, w.sent, noIndex)
+}
+
+// moveTo advances the position of the client.
+func (w *watchStream) moveTo(p watchPosition) {
+	p.isOfDir = w.sent.isOfDir
+	w.sent = p
 }
 
 // positionAfter returns the position after the change that was last received from a watch.
@@ -316,7 +315,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	}
 
 	if known := w.beatRev(); w.changes.Quiet() && known > w.sent.rev {
-		w.sent = watchPosition{rev: known}
+		w.moveTo(watchPosition{rev: known})
 	}
 	w.addBeat()
 	if ends {
@@ -362,6 +361,10 @@ type watchPosition struct {
 	rev   int64
 	part  int
 	rules int64
+
+	// isOfDir says that the watch names a directory, which may be empty by the time that the watch
+	// continues. The id then ends with a slash.
+	isOfDir bool
 }
 
 // lastRev returns the latest revision of which a change can lie before the position.
@@ -382,13 +385,17 @@ func (p watchPosition) appendTo(b []byte) []byte {
 			b = strconv.AppendInt(append(b, '@'), p.rules, 10)
 		}
 	}
+	if p.isOfDir {
+		b = append(b, '/')
+	}
 	return b
 }
 
 func parsePosition(id string) (watchPosition, error) {
-	rev, part, cut := strings.Cut(id, ".")
+	numbers, isOfDir := strings.CutSuffix(id, "/")
+	rev, part, cut := strings.Cut(numbers, ".")
 	n, err := strconv.ParseUint(rev, 10, 63)
-	p := watchPosition{rev: int64(n)}
+	p := watchPosition{rev: int64(n), isOfDir: isOfDir}
 	if cut && err == nil {
 		p.rev--
 		part, rules, _ := strings.Cut(part, "@")

@@ -37,7 +37,7 @@ DOOZER_RWSECRET; DOOZER_ROSECRET; a default client file.
 
 Subcommands that read several files read them at one revision.
 
-A directory can end with a slash, and as a glob then means all its files.
+A directory can end with a slash. As a glob, it means all files below it.
 Because "/app/$UNSET" looks the same, these refuse the slash: lock, elect and
 mv; deldir and undo with -f; cp with -delete; import with -f, -delete or
 -unchanged-since.

@@ -163,7 +163,7 @@ export class FilePanel {
     const { newest } = this.#history;
     if (!newest?.del) return sessionOf(this.#tree, path) !== "";
     const { files } = await getJSON("walk", { glob: `/ctl/link${path}`, at: newest.rev - 1 }, signal).catch(() => ({ files: [] }));
-    return isName(files[0]?.text);
+    return files[0]?.path === `/ctl/link${path}` && isName(files[0].text);
   }
 
   // This can need the journal, so the panel is drawn first.

@@ -29,12 +29,12 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
   signal = signal ? AbortSignal.any([signal, patience]) : patience;
   const query = { at: rev, local: local && !rev ? 1 : 0 };
   // Search for the path before requesting it, because browsers log "not found" as an error of the page.
-  const find = (glob) => getJSON("walk", { glob, limit: 1, ...query }, signal);
-  const { files: [file], rev: asOf } = path === "/" ? { files: [] } : await find(path);
+  const { files: [first], rev: asOf } = path === "/" ? { files: [] } : await getJSON("walk", { glob: path, limit: 1, ...query }, signal);
+  const file = first?.path === path ? first : undefined; // a directory gives its first file
   const lifetime = lifetimeOf(file);
   const origin = { time: file?.time, by: file?.by };
   if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime, asOf, ...origin };
-  if (!file && path !== "/" && (await find(`${path}/**`)).files.length === 0) return { rev: 0, asOf };
+  if (!first && path !== "/") return { rev: 0, asOf };
   const answer = await request("GET", place(path), { query, signal });
   if (!answer.headers.get("ETag")) {
     const { entries, next } = await answer.json();

@@ -47,9 +47,10 @@ export async function changeAt(rev, signal) {
 // in the field missing.
 export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false } = {}, signal) {
   checkPath(glob.replace(/[*?]/g, "x"));
+  const except = /[*?]/.test(glob) ? undefined : `${glob}/**`; // a path means the file, even if a directory has replaced it
   const missing = [];
   for (let rev; ; ) {
-    const page = await getJSON("changes", { glob, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);
+    const page = await getJSON("changes", { glob, except, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);
     rev ??= page.rev;
     missing.push(...(page.missing ?? []));
     if (page.changes.length > 0 || !page.next) return { ...page, rev, missing };

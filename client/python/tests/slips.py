@@ -105,9 +105,6 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a path for a TLS context", lambda _: doozer.Client(URL.replace("http", "https"), tls="ca.pem"), TypeError, "SSLContext"),
     ("TLS with a plain address", lambda _: doozer.Client(URL, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)), WARNING, "not encrypted"),
     # Globs and paths
-    ("a directory for mirror", lambda s: s.db.mirror("/dir"), DoozerError, "'/dir/**'"),
-    ("a directory for watch", lambda s: enter(s.db.watch("/dir")), WARNING, "'/dir/**'"),
-    ("a directory for walk", lambda s: s.db.walk("/dir"), WARNING, "'/dir/**'"),
     ("a directory with a slash", lambda s: s.db.walk("/dir/"), DoozerError, "bad path"),
     ("a future directory for mirror", lambda s: s.db.mirror("/flags").get("/flags/new"), WARNING, "can never have '/flags/new'"),
     ("one star for two", lambda s: "/dir/sub/file" in s.db.mirror("/dir/*"), WARNING, "can never have"),
@@ -246,11 +243,6 @@ def check_slip(slip: str, call: Callable[[Scene], object], kind: type[Exception]
 def check_in_threads() -> None:
     """Check the slips that are special to the client for threads."""
     check_slip("an async health check", lambda s: s.register(check=HealthCheck(async_check)), TypeError, "AsyncClient")
-    with expect("a directory for follow", "'/dir/**'"), doozer.Client(URL, timeout=60) as db:
-        reader = threading.Thread(target=list, args=[db.follow("/dir")])
-        reader.start()
-        wait_until(lambda: LOG.buffer)
-    reader.join()
 
     with expect("a lock twice", "waits for itself"), doozer.Client(URL, timeout=60) as db, db.session() as session:
         lock = session.lock("/lock")

@@ -183,7 +183,8 @@ export class Client {
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
   async walk(glob = "/**", ...[options]: Trailing): Promise<Walk> {
     checkGlob("walk", glob);
-    return walkUntil(this, glob, signalAfter("walk", options));
+    const { files, rev } = await walkUntil(this, glob, signalAfter("walk", options));
+    return { files, rev };
   }
 
   /**
@@ -322,7 +323,7 @@ async function afterWatches(beginning: Set<Promise<unknown>>, request: Request):
   return { ...request, timeout: request.timeout - (performance.now() - begun) };
 }
 
-async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk> {
+async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk & { glob: string }> {
   const walk = await readFiles(client, glob, { signal });
   for (const file of walk.files) client.seenChanges.note(walk.rev, file);
   return walk;
@@ -337,7 +338,9 @@ async function* followUntil(client: Client, watchAfter: Client["watchAfter"], gl
       const isFirst = !known;
       if (seen === undefined || !known) {
         // A program's own `walk` comes first, although it takes no signal.
-        const { files, rev } = await (client.walk === builtInWalk ? walkUntil(client, glob, signal) : client.walk(glob));
+        const walk: Walk & { glob?: string } = await (client.walk === builtInWalk ? walkUntil(client, glob, signal) : client.walk(glob));
+        const { files, rev } = walk;
+        glob = walk.glob ?? glob;
         const before = known ?? new Map<string, number>();
         [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
         for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };

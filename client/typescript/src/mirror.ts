@@ -1,7 +1,7 @@
 import { type CallOptions, stoppingAt } from "./abort.js";
 import { Backoff } from "./backoff.js";
 import type { Snapshot } from "./copy_format.js";
-import { Denied, DoozerError, errorOf, NotFound, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
+import { Denied, DoozerError, errorOf, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
 import type { Requester, WholeClient } from "./requester.js";
@@ -159,6 +159,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private end: Error | undefined; // why the mirror has ended
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
+  private selected: { readonly glob: string }; // the glob to send to a node; it differs once a node has said that `glob` is a directory
   private readonly forget: () => void; // removes the mirror from what its client closes
 
   protected constructor(
@@ -167,6 +168,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
   ) {
+    this.selected = { glob };
     this.forget = client.nodes.closers.add(() => {
       this.close();
       return copy?.close();
@@ -274,7 +276,6 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
 
   /** Reads the files if that is necessary, and begins a watch of the changes after them. */
   private async connect(): Promise<Changes> {
-    const { client, glob } = this;
     const [asked, inBackground] = [Date.now(), this.first !== undefined];
     const read = this.mustRead ? await this.readState(inBackground) : undefined;
     if (read && this.hasOtherRights && this.losesShownFile(read)) await this.copy?.delete(this.shown.cluster);
@@ -286,7 +287,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
     if (this.closed.signal.aborted) stop();
     try {
-      const watch = await Watch.begin(client, glob, { rev: seen + 1, inBackground }, progress, end.signal);
+      const watch = await Watch.begin(this.client, this.selected.glob, { rev: seen + 1, inBackground }, progress, end.signal);
       if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
       return changesOf(Promise.resolve(watch), end);
@@ -304,10 +305,10 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   }
 
   private async readState(inBackground: boolean): Promise<State> {
-    const { client, glob } = this;
+    const { client } = this;
     const more = { signal: this.closed.signal, inBackground };
-    const { files, rev } = await readFiles(client, glob, more);
-    if (files.length === 0 && !inBackground) await checkNoDirectory(client, glob);
+    const { files, rev, glob } = await readFiles(client, this.selected.glob, more);
+    if (glob !== this.selected.glob) this.selected = { glob };
     return State.of(files, rev, this.copy ? await readCluster(client, rev, more) : "");
   }
 
@@ -422,7 +423,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     checkPath(path);
     this.check();
     const file = this.shown.get(path);
-    if (!file) warnIfOutside(this, path);
+    if (!file) warnIfOutside(this.selected, path);
     return file;
   }
 
@@ -489,19 +490,6 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.closed.abort();
     void this.copy?.close();
     this.finish(new DoozerError(`the mirror of ${this.glob} is closed`));
-  }
-}
-
-/** Throws if a glob is the path of a directory. Its mirror would stay empty. */
-async function checkNoDirectory(client: Requester, glob: string): Promise<void> {
-  if (/[*?]/.test(glob)) return;
-
-  try {
-    await client.get(glob);
-  } catch (why) {
-    if (why instanceof NotFound || why instanceof Denied) return;
-    if (!(why instanceof DoozerError) || why.code !== "ISDIR") throw why;
-    throw errorOf(409, "ISDIR", `${glob} is a directory: its files are "${glob.replace(/\/$/, "")}/**"`);
   }
 }
 

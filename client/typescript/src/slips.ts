@@ -85,11 +85,6 @@ export function checkGlob(call: string, glob: unknown): void {
   else if (Array.isArray(glob) && glob.length > 1) warnOnce(`${call} takes one glob, so it joins a list into one with commas: make a call for each`);
 }
 
-/** Warns that a glob is the plain path of a directory. `effect` describes the consequence in the message. */
-export function warnOfDirectory(glob: string, effect: string): void {
-  warnOnce(`${glob} is a directory, so ${effect}: did you mean "${glob.replace(/\/$/, "")}/**"?`);
-}
-
 /** Warns of a registration below /services that the callers of its service cannot find. */
 export function warnOfInstanceName(service: string, name: string): void {
   if (/^\/services\/?$/.test(service) && !name.includes("/")) {

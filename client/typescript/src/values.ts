@@ -95,3 +95,6 @@ export function checkOptions(options: object, example: string): void {
     throw new TypeError(`the options are an object, as in { ${example} }`);
   }
 }
+
+/** Returns the glob of all files below a directory. Unlike the plain path, it keeps its meaning while the directory is empty. */
+export const globBelow = (directory: string): string => `${String(directory).replace(/\/$/, "")}/**`;

@@ -4,10 +4,9 @@ import { checkHeader } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import type { Told } from "./sharing.js";
-import { warnOfDirectory } from "./slips.js";
 import { after, sleep } from "./time.js";
 import { aloneTime, batchTime, queueTime } from "./timeouts.js";
-import { valueIn } from "./values.js";
+import { globBelow, valueIn } from "./values.js";
 
 const turn = 10; // milliseconds after which a busy reader lets other work run, such as the loss of a lock
 
@@ -62,7 +61,7 @@ export class Watch {
 
   private constructor(
     private readonly client: Requester,
-    private readonly glob: string,
+    private glob: string,
     private readonly progress: Progress,
     private readonly signal: AbortSignal,
   ) {
@@ -83,8 +82,12 @@ export class Watch {
     }
 
     const isAlone = !isOffered || (start.mayBeShort === true && sharing.admitAlone(signal));
-    const stream = await watch.request(start, signal, !isAlone);
-    if (stream.isOfDirectory) warnOfDirectory(glob, "its watch reports no file in it");
+    let stream = await watch.request(start, signal, !isAlone);
+    if (stream.isOfDirectory) {
+      stream.close();
+      watch.glob = globBelow(glob);
+      stream = await watch.request(start, signal, !isAlone);
+    }
     if (isOffered && !stream.position) sharing.noteRefusal();
     if (stream.isOnlyChecked) watch.join(stream.position);
     else if (!signal.aborted) watch.beginAlone(stream);

@@ -19,7 +19,6 @@ const first = (loop) => loop.next().finally(() => loop.return());
 const brief = async (opening) => (await opening).close();
 const free = async (locking) => (await locking).release();
 const register = (...more) => brief(db.register("/services/x", "a", "a:1", ...more));
-const begin = (loop) => db.get("/dir/a").then(() => loop.return()); // a request waits until a new watch has begun
 const run = async () => true;
 let copies = 0; // a start from an existing copy would warn, too
 
@@ -44,7 +43,6 @@ const errors = [
   [() => db.watch({ signal }), /takes a glob first/],
   [() => first(db.follow("dir/*")), /bad path/],
   [() => db.follow({ signal }), /takes a glob first/],
-  [() => db.mirror("/dir"), /is a directory/],
   [() => db.mirror("dir/*"), /bad path/],
   [() => db.mirror(""), /glob is empty/],
   [() => db.mirror({ save: "copy" }), /takes a glob first/],
@@ -137,10 +135,8 @@ const errors = [
 
 const warned = [
   // Paths and globs
-  [() => db.walk("/dir"), /is a directory.*"\/dir\/\*\*"/],
   [() => db.walk(["/dir/*", "/b/*"]), /takes one glob/],
   [() => db.walk(""), /empty glob/],
-  [() => begin(db.watch("/dir")), /its watch reports no file/],
   [() => db.leader("/dir/a"), /is a file, so it has no leader/],
   [() => first(db.leaders("/services/www/a")), /is a file, so it has no leader/],
   [() => mirror.get("/a"), /can never have \/a/],

@@ -64,7 +64,13 @@ func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, er
 	if s.progress != nil {
 		files = meterWalk(s.progress, glob, files)
 	}
-	return collectFiles(files)
+	if undo.IsGlob(glob) {
+		return collectFiles(files)
+	}
+	// To the planner a plain path is one file, whereas Walk also lists a directory.
+	return collectFiles(func(yield func(client.File, error) bool) {
+		files(func(f client.File, err error) bool { return (err != nil || f.Path == glob) && yield(f, err) })
+	})
 }
 
 func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {

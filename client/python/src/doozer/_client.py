@@ -19,8 +19,8 @@ from ._request import Answer, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
-from ._slips import check_steps, note_directory, note_flag, note_milliseconds
-from ._values import ANY, Value, check_glob, condition, decode, encode, lifetime_text, value_in
+from ._slips import check_steps, note_flag, note_milliseconds
+from ._values import ANY, Value, check_glob, condition, decode, encode, glob_below, lifetime_text, value_in
 from ._weak import WeakBag
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
@@ -206,6 +206,10 @@ class BaseClient:
         return int(answer.json()["rev"])
 
     async def _walk(self, glob: str, timeout: float | None = None) -> Walk:
+        return (await self._walk_and_resolve(glob, timeout))[0]
+
+    async def _walk_and_resolve(self, glob: str, timeout: float | None = None) -> tuple[Walk, str]:
+        """Return the files, and the glob with which to follow them. It differs from the argument if that is a directory."""
         check_glob(glob)
         files: list[File] = []
         after, rev, timeout = None, None, timeout or self.timeout
@@ -213,11 +217,12 @@ class BaseClient:
             query: Query = {"glob": glob, "after": after, "rev": rev, "values": 1, "limit": MAX_WALK}
             answer = await self._nodes.ask("GET", "/v1/walk", query, timeout=timeout)
             if "doozer-directory" in answer.fields:
-                note_directory(glob)
+                glob = glob_below(glob)
+                continue
             told = answer.json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:
                 files.append(File(file["path"], value_in(file), file["rev"]))
                 self._seen_changes.note(rev, file["path"], file["rev"])
             if after is None:
-                return Walk(files, rev)
+                return Walk(files, rev), glob

@@ -13,7 +13,7 @@ from typing import Any, Callable, Literal, NamedTuple, TypeVar, Union, overload
 
 from ._attempts import Backoff
 from ._client import BaseClient, File
-from ._errors import OUTAGES, Denied, DoozerError, NotFound, Rejected, TooLate, Unavailable, error_of
+from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable, error_of
 from ._forks import stop_inherited_job
 from ._request import check_path
 from ._runtime import Job
@@ -133,6 +133,7 @@ class BaseMirror:
         note_milliseconds("wait", wait)
 
         self._client, self._glob, self._parse = client, glob, check
+        self._files_glob = glob  # the glob to send to a node; it differs once a node has said that glob is a directory
         self._guard = GlobGuard(glob)
         self._saved_as = None if save is None else resolve_path(save)
         self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
@@ -271,9 +272,9 @@ class BaseMirror:
     async def _load(self, timeout: float | None = None) -> None:
         """Read all files, and begin a watch from there. Only with that watch the mirror is live."""
         begun = time.time()
-        walk = await self._client._walk(self._glob, timeout)
-        if not walk.files and not self._confirmed:
-            await self._check_no_directory()
+        walk, glob = await self._client._walk_and_resolve(self._files_glob, timeout)
+        if glob != self._files_glob:
+            self._files_glob, self._guard = glob, GlobGuard(glob)
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
         shown = self._view  # unchanged files keep their objects, and their memory
         view = _view_of((shown[file.path] if shown.get(file.path) == file else file for file in walk.files), walk.rev, cluster)
@@ -292,7 +293,7 @@ class BaseMirror:
             self._saver.withdraw()
 
     async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
-        watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+        watch = self._watch = BaseWatch(self._client, self._files_glob, rev + 1, rev, self._backoff)
         if self._end is None:  # otherwise close did not see the watch
             try:
                 await watch._begin(timeout)
@@ -300,21 +301,6 @@ class BaseMirror:
                 self._watch = None
                 raise
         return watch
-
-    async def _check_no_directory(self) -> None:
-        """Raise an error if the glob is the path of a directory. Such a mirror would stay empty."""
-        if "*" in self._glob or "?" in self._glob:
-            return
-
-        try:
-            await self._client._get(self._glob)
-        except (NotFound, Denied):
-            pass
-        except DoozerError as why:
-            if why.code != "ISDIR":
-                raise
-            below = self._glob.rstrip("/") + "/**"
-            raise error_of(409, "ISDIR", f"{self._glob} is a directory: its files are {below!r}") from None
 
     async def _run(self) -> None:
         """Follow the files until another attempt would not help."""

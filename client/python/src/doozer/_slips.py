@@ -53,11 +53,6 @@ def note_flag(name: str, flag: object) -> None:
         warn_once(f"{name} is True or False, and got {flag!r}: pass the argument by its name")
 
 
-def note_directory(glob: str) -> None:
-    """Warn that a glob is the path of a directory, and so matches no file."""
-    warn_once(f"{glob} is a directory, so it matches no file: did you mean {glob.rstrip('/') + '/**'!r}?")
-
-
 def note_health_result(path: str, result: object, truths: set[bool]) -> None:
     """Warn if a health check returns a value that counts as healthy, but was probably not meant so.
 

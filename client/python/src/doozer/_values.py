@@ -97,6 +97,11 @@ def condition(rev: int | None) -> dict[str, str]:
     return {"If-Match": "*" if rev == ANY else f'"{rev}"'}
 
 
+def glob_below(directory: str) -> str:
+    """Return the glob of all files below a directory. Unlike the plain path, it keeps its meaning while the directory is empty."""
+    return directory.rstrip("/") + "/**"
+
+
 def check_glob(glob: str) -> None:
     """Refuse None, such as a variable that is not set. A node would take it for all files."""
     if not isinstance(glob, str):

@@ -17,10 +17,10 @@ from ._errors import OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
 from ._request import CHECK
 from ._resumer import Resumer
-from ._slips import note_directory, warn_once
+from ._slips import warn_once
 from ._stream import Change, Event, Stream, change_in, final_error_in
 from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
-from ._values import check_glob
+from ._values import check_glob, glob_below
 
 log = logging.getLogger(__package__)
 
@@ -113,9 +113,12 @@ class BaseWatch(Resumer):
         shares = self._shares and self._sharing.is_offered
         is_alone = shares and self._may_be_short and (self._is_sole if self._last else self._sharing.take_place(self._attempts))
         if is_alone or not (shares and self._last):
-            stream = await self._request(max(timeout, self._nodes.round_time) if self._last else timeout, only_check=shares and not is_alone)
+            timeout, only_check = max(timeout, self._nodes.round_time) if self._last else timeout, shares and not is_alone
+            stream = await self._request(timeout, only_check)
             if stream.is_of_directory and not self._last:
-                note_directory(self._glob)
+                stream.close()
+                self._glob = glob_below(self._glob)
+                stream = await self._request(timeout, only_check)
             self._last, self._waits = self._last or stream.position, False
             if not stream.is_only_checked:
                 self._shares, self._attempts.in_background = is_alone and bool(stream.position), True
@@ -371,7 +374,7 @@ class Follower:
         return None
 
     async def _read_all(self) -> None:
-        files, rev = await self._client._walk(self._glob)
+        (files, rev), self._glob = await self._client._walk_and_resolve(self._glob)
         known, now = self._known or {}, {file.path: file.rev for file in files}
         self._due.extend(Change(path, None, rev) for path in known if path not in now)
         self._due.extend(Change(*file) for file in files if known.get(file.path) != file.rev)

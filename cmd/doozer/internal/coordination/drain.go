@@ -300,6 +300,9 @@ func findMarkInTheWay(ctx context.Context, inv *subcmd.Invocation, file string) 
 	}
 	for _, glob := range globs {
 		for f, err := range inv.Client.Walk(ctx, ctl.Drained+glob) {
+			if err == nil && !strings.HasSuffix(glob, "*") && f.Path != ctl.Drained+glob {
+				break // a parent directory has no mark of its own, only those of other files
+			}
 			if err == nil {
 				return strings.TrimPrefix(f.Path, ctl.Drained), nil
 			}

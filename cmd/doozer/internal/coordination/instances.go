@@ -55,6 +55,9 @@ func readLinkedFiles(
 		if err != nil {
 			return err
 		}
+		if !strings.ContainsAny(glob, "*?") && f.Path != dir+glob {
+			break // the path is a directory, and so no instance
+		}
 		to.AddFile(dir, services.LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
 		hasFiles = true
 	}

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/ha/doozer/client"
@@ -60,13 +59,4 @@ func newChange(ev client.Event) entry {
 		e.Event, e.Body = "set", jsonlines.NewBody(ev.Value)
 	}
 	return e
-}
-
-// warnOfDirectory prints a warning if the glob in args is the path of a directory: it matches no
-// file below that.
-func warnOfDirectory(ctx context.Context, inv *subcmd.Invocation, args []string) {
-	glob := subcmd.GlobArg(args)
-	if _, rev, err := inv.Client.Stat(ctx, glob, client.Local()); err == nil && rev == client.Dir {
-		inv.Warn("%s is a directory: did you mean '%s**'?", glob, subcmd.DirPrefix(glob))
-	}
 }

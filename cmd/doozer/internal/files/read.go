@@ -141,7 +141,7 @@ bytewise within each directory.
     /config/db/port
 
 - In a glob, ? matches one character of a name, * any number, and ** also
-  matches slashes.
+  matches slashes. A directory stands for all files below it.
 - On a terminal, /ctl appears only if you give a glob.
 `,
 	Run: findFiles,
@@ -149,7 +149,7 @@ bytewise within each directory.
 
 func findFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	files := inv.Client.WalkInfo(ctx, subcmd.GlobArg(args), inv.ReadOptions()...)
-	return printWalk(ctx, inv, args, files, func(f client.FileInfo) string { return f.Path },
+	return printWalk(inv, args, files, func(f client.FileInfo) string { return f.Path },
 		func(f client.FileInfo) error { return printFound(inv, f) })
 }
 
@@ -178,7 +178,7 @@ that "doozer find" lists.
 
 func printFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	files := inv.Client.Walk(ctx, subcmd.GlobArg(args), inv.ReadOptions()...)
-	return printWalk(ctx, inv, args, files, func(f client.File) string { return f.Path }, func(f client.File) error {
+	return printWalk(inv, args, files, func(f client.File) string { return f.Path }, func(f client.File) error {
 		return printFile(inv, fmt.Sprintf("%s %d", inv.Paint(subcmd.PathColor, f.Path), f.Rev), f)
 	})
 }
@@ -189,15 +189,13 @@ func hidesCtl(inv *subcmd.Invocation, args []string) bool { return len(args) == 
 
 // printWalk calls print for the files of a walk over the glob in args.
 func printWalk[F any](
-	ctx context.Context, inv *subcmd.Invocation, args []string,
-	files iter.Seq2[F, error], pathOf func(F) string, print func(F) error,
+	inv *subcmd.Invocation, args []string, files iter.Seq2[F, error], pathOf func(F) string, print func(F) error,
 ) error {
-	hides, hidden, found := hidesCtl(inv, args), 0, false
+	hides, hidden := hidesCtl(inv, args), 0
 	for f, err := range files {
 		if err != nil {
 			return err
 		}
-		found = true
 		if hides && ctl.Contains(pathOf(f)) {
 			hidden++
 		} else if err := print(f); err != nil {
@@ -205,9 +203,6 @@ func printWalk[F any](
 		}
 	}
 
-	if !found {
-		warnOfDirectory(ctx, inv, args)
-	}
 	return reportHidden(inv, hidden, "doozer "+inv.Verb.Name+" '/**'")
 }
 

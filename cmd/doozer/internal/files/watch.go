@@ -83,7 +83,6 @@ func (o *watching) run(ctx context.Context, inv *subcmd.Invocation, args []strin
 		return err
 	}
 	defer w.Close()
-	warnOfDirectory(ctx, inv, args)
 
 	h := subcmd.Hook{Flag: "-exec", Limit: o.execTimeout}
 	for err == nil {
@@ -193,7 +192,6 @@ func waitForChange(ctx context.Context, inv *subcmd.Invocation, args []string) e
 		}
 		inv.Rev = new(now + 1)
 	}
-	warnOfDirectory(ctx, inv, args)
 	ev, err := inv.Client.Wait(ctx, subcmd.GlobArg(args), *inv.Rev)
 	if err != nil {
 		return err

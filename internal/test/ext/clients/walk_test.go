@@ -1,8 +1,8 @@
 package clients
 
 import (
+	"fmt"
 	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -11,23 +11,38 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A walk of a directory without a wildcard finds nothing, and says why.
-func TestWalkWarnsOfDirectory(t *testing.T) {
+// A directory in place of a glob stands for its files, also after it has been empty.
+func TestDirectoryStandsForItsFiles(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
 	usePython(t)
-	const globs = `["/ctl", "/ctl/name", "/ctl/*", "/none"]`
 	dir, url := webtest.BundleTypeScript(t), webtest.StartLoneNode(t).Web
 	for _, program := range [][]string{
-		{"python3", "-c", "import doozer, sys\nfor g in " + globs + ": doozer.Client(sys.argv[1], timeout=300).walk(g)"},
+		{"python3", "-c", `import doozer, sys
+db = doozer.Client(sys.argv[1], timeout=300)
+db.set("/py/sub/a", ""), db.set("/py2", "")
+print(*{file.path for file in db.walk("/py").files} | {next(db.follow("/py")).path})
+with db.mirror("/py") as mirror, db.watch("/py") as watch:
+    print(*mirror.view, mirror.get("/py/none") is None)
+    db.delete("/py/sub/a")
+    print(*mirror.wait(db.set("/py/b", "")))
+    print(next(watch).path, next(watch).path)`},
 		{"node", "--input-type=module", "-e", `import { Client } from "doozer-client";
-			for (const g of ` + globs + `) await new Client(process.argv[1], { timeout: 300_000 }).walk(g);`},
+			const db = new Client(process.argv[1], { timeout: 300_000 });
+			await db.set("/js/sub/a", ""), await db.set("/js2", "");
+			console.log(...(await db.walk("/js")).files.map((file) => file.path));
+			const [mirror, watch] = [await db.mirror("/js"), db.watch("/js")];
+			console.log(...mirror.view.files.keys(), !mirror.get("/js/none") && "True");
+			await db.delete("/js/sub/a");
+			console.log(...(await mirror.wait(await db.set("/js/b", ""))).files.keys());
+			console.log((await watch.next()).value.path, (await watch.next()).value.path);
+			await watch.return(), await db.close();`},
 	} {
 		cmd := exec.CommandContext(t.Context(), program[0], append(program[1:], url)...)
 		cmd.Dir = dir
 		out, err := cmd.CombinedOutput()
-		said := string(out)
-		assert.Equal(t, nil, err, said)
-		assert.T(t, strings.Count(said, "is a directory") == 1 && strings.Contains(said, "/ctl/**"), program[0], said)
+		assert.Equal(t, nil, err, string(out))
+		root := map[string]string{"python3": "/py", "node": "/js"}[program[0]]
+		assert.Equal(t, fmt.Sprintf("%s/sub/a\n%[1]s/sub/a True\n%[1]s/b\n%[1]s/sub/a %[1]s/b\n", root), string(out))
 	}
 }

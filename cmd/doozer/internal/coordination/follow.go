@@ -87,9 +87,9 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 
 // checkAccess asks the cluster whether files that the template did not find are hidden from the user.
 // With -saved, only the mirror has a connection, so it opens a temporary one.
-func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warnings []string, err error) {
+func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) error {
 	if !files.NeedsAccessCheck() {
-		return nil, nil
+		return nil
 	}
 	inv := s.inv
 	if inv.Client == nil {
@@ -98,7 +98,7 @@ func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warn
 			inv.Client = nil
 		}()
 		if err := inv.Connect(ctx, !s.once); err != nil {
-			return nil, err
+			return err
 		}
 	}
 
@@ -106,11 +106,7 @@ func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) (warn
 	if s.once {
 		return files.CheckAccess(ctx, search)
 	}
-	err = inv.UntilQuorum(ctx, func() (err error) {
-		warnings, err = files.CheckAccess(ctx, search)
-		return err
-	})
-	return warnings, err
+	return inv.UntilQuorum(ctx, func() error { return files.CheckAccess(ctx, search) })
 }
 
 // mirror opens a mirror of glob. With -saved, the mirror keeps a copy on the local disk, and has a

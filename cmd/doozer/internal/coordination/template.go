@@ -48,7 +48,8 @@ changes. Functions:
 
   getv "/a"          the value of a file; getv "/a" "x": "x" if it is not there
   get "/a"           the file: .Path .Value .Rev
-  gets "/a/*"        the files that match; getvs "/a/*": their values
+  gets "/a/*"        the files that match, or that are below a directory;
+                     getvs "/a/*": their values
   ls "/a"            the names in a directory; lsdir "/a": those of directories
   tree "/a"          a directory as nested data, for . and toYaml; each value
                      is a text
@@ -63,8 +64,8 @@ changes. Functions:
   env "HOME"         the environment
   base dir trim upper lower
 
-The next functions take the text first, unlike Sprig's. In a pipeline, use the
-form on the right:
+The next functions take the text first, and refuse a call in Sprig's order. In a
+pipeline, use the form on the right:
 
   replace .Value "-" "_"     .Value | replaceAll "-" "_"
   split .Value ","           .Value | splitList ","
@@ -93,13 +94,12 @@ For example:
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
 - All values are from one revision. doozer watches -glob, or else the common
-  parent of the files read. Outside -glob, reading a file is an error, and a
-  listing, such as gets or ls, is empty and warns.
+  parent of the files read. Reading or listing outside -glob is an error.
 - A listing omits the files that you may not read, and fails if all is
-  forbidden. A single forbidden file counts as missing, with a warning.
+  forbidden. Reading a single forbidden file fails, even with a default.
 - If you lose access to a file later, rendering fails, and the last text stays.
 - Printing a JSON null is an error. Give it a default. Joining one warns.
-- In YAML, no and off are texts, and so true. A condition warns if they have no
+- In YAML, no and off are texts, and a condition fails if they have no
   quotes. toYaml adds no quotes to what fromYaml has read without them.
 - When the text changes, each -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
@@ -290,11 +290,12 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 
-	warnings, denied := r.source.checkAccess(ctx, r.live)
-	for _, warning := range append(warnings, r.template.NewWarnings()...) {
+	denied := r.source.checkAccess(ctx, r.live)
+	for _, warning := range r.template.NewWarnings() {
 		r.inv.Warn("%s", warning)
 	}
 	switch {
+	case err != nil && errors.As(denied, new(validate.Error)): // the template's own error comes first
 	case denied != nil:
 		return nil, errors.Join(fmt.Errorf("%s was not updated: %w", r.name, denied), err)
 	case err == nil:

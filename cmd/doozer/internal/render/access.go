@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 )
 
 // A mirror omits the files that its user may not read. The code here distinguishes such hidden files
@@ -30,54 +31,46 @@ func (l *Files) noteLookup(glob, found string) {
 // concurrent use.
 type SearchFunc func(context.Context, client.Search) (*client.Page, error)
 
-// CheckAccess asks the cluster why lookups of the latest Execute found nothing. It returns
-// client.ErrPermission for a glob that the user may not read, and for a lookup whose files a change of
-// the access rules has hidden. A single file that was forbidden from the start counts as missing, since
-// the template has a default for it. Such a file gets one warning, as does a glob whose files lie
-// outside -glob, and a lookup that confuses a file with a directory.
-func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) (warnings []string, err error) {
+// CheckAccess asks the cluster why lookups of the latest Execute found nothing, and returns an error
+// unless the files are really missing. That is client.ErrPermission for files that the user may not read.
+// It is a validate.Error for files that lie outside -glob, and for the tree of a file.
+func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) error {
 	open := l.openLookups()
 	questions := slices.Clone(open)
 	for _, glob := range open {
-		if had := l.allowed[glob]; isList(glob) && had != "" {
+		if had := l.allowed[glob]; had != "" && had != glob {
 			questions = append(questions, had)
+		}
+		if l.maybeDirs[glob] {
+			questions = append(questions, dirPrefix(glob)+"**")
 		}
 	}
 	reasons := l.explainAbsences(ctx, search, questions)
 
 	for _, glob := range open {
-		had, isKnown := l.allowed[glob]
-		err := reasons[glob]
+		had, err := l.allowed[glob], reasons[glob]
 		// The user may read part of the glob, but perhaps no longer the file that it matched before.
 		if (err == nil || errors.Is(err, errOutside)) && had != "" {
 			err = reasons[had]
 		}
 		switch {
-		case had == "" && slices.Contains(l.maybeDirs, glob) && hasMatch(ctx, search, dirPrefix(glob)+"**"):
-			warnings = append(warnings, fmt.Sprintf("%s is a directory, so it matches no file: did you mean %q?",
-				glob, dirPrefix(glob)+"*"))
-		case had == "" && slices.Contains(l.maybeFiles, glob) && hasMatch(ctx, search, path.Dir(glob)):
-			warnings = append(warnings, fmt.Sprintf("%s is a file, so its tree is empty: did you mean getv?", path.Dir(glob)))
-		case err == nil:
-		case errors.Is(err, errOutside):
-			if !isKnown {
-				warnings = append(warnings, fmt.Sprintf("%s counts as empty: %v", glob, err))
-			}
-		case !errors.Is(err, client.ErrPermission):
-			return nil, err
-		case isList(glob) || had != "":
-			return nil, fmt.Errorf("the template reads %s: %w", glob, client.ErrPermission)
-		default:
-			warnings = append(warnings, fmt.Sprintf("%s counts as missing: %v", glob, client.ErrPermission))
+		case had == "" && slices.Contains(l.maybeFiles, glob) && isFile(ctx, search, path.Dir(glob)):
+			return validate.Errorf("%s is a file, so it has no tree: did you mean getv?", path.Dir(glob))
+		case errors.Is(err, errOutside), l.maybeDirs[glob] && errors.Is(reasons[dirPrefix(glob)+"**"], errOutside):
+			return l.outsideError(glob)
+		case errors.Is(err, client.ErrPermission):
+			return fmt.Errorf("the template reads %s: %w", glob, client.ErrPermission)
+		case err != nil:
+			return err
 		}
 	}
-	return warnings, nil
+	return nil
 }
 
-// hasMatch reports whether the user sees a match of a glob. After an error it reports false.
-func hasMatch(ctx context.Context, search SearchFunc, glob string) bool {
-	page, err := search(ctx, client.Search{Glob: glob, Limit: 1, NoValues: true})
-	return err == nil && len(page.Files) > 0
+// isFile reports whether the user sees a file at a path. After an error it reports false.
+func isFile(ctx context.Context, search SearchFunc, path string) bool {
+	page, err := search(ctx, client.Search{Glob: path, Limit: 1, NoValues: true})
+	return err == nil && len(page.Files) > 0 && page.Files[0].Path == path
 }
 
 // NeedsAccessCheck reports whether CheckAccess would send a request.
@@ -92,7 +85,7 @@ func (l *Files) openLookups() (open []string) {
 	hasSameRules := l.allowedAt == l.readRev()
 	for glob, found := range l.lookups {
 		had, isKnown := l.allowed[glob]
-		isExplained := isKnown && had == "" && (hasSameRules || !isList(glob))
+		isExplained := isKnown && had == "" && hasSameRules
 		if found == "" && !isExplained {
 			open = append(open, glob)
 		}

@@ -73,46 +73,48 @@ func (p *proxy) setRules(rules string) {
 	assert.Equal(p.t, 0, len(p.node.Users().Change(nil, p.node.Store.View)), "the rules are invalid")
 }
 
-// render returns the results of CheckAccess, and the number of its requests.
-func (p *proxy) render() (requests int, warnings []string, err error) {
+// render returns the error of CheckAccess, and the number of its requests.
+func (p *proxy) render() (requests int, err error) {
 	tmpl, err := Parse("t", serversTemplate, p.files)
 	assert.Equal(p.t, nil, err)
 	_, err = tmpl.Execute(p.load)
 	assert.Equal(p.t, nil, err)
 
 	var count atomic.Int32
-	warnings, err = p.files.CheckAccess(p.t.Context(), func(ctx context.Context, s client.Search) (*client.Page, error) {
+	err = p.files.CheckAccess(p.t.Context(), func(ctx context.Context, s client.Search) (*client.Page, error) {
 		count.Add(1)
 		return p.user.Search(ctx, s)
 	})
 	if err == nil {
 		p.files.AcceptLookups()
 	}
-	return int(count.Load()), warnings, err
+	return int(count.Load()), err
 }
 
 func (p *proxy) expectDenied(list string) {
 	p.t.Helper()
-	_, _, err := p.render()
+	_, err := p.render()
 	assert.T(p.t, errors.Is(err, client.ErrPermission) && strings.Contains(err.Error(), list), err)
 }
 
 func TestMissingFilesShareOneRequest(t *testing.T) {
-	requests, warnings, err := newProxy(t, "", "read /web/**").render()
+	requests, err := newProxy(t, "", "read /web/**").render()
 	assert.Equal(t, nil, err)
-	assert.Equal(t, 0, len(warnings), warnings)
 	assert.Equal(t, 1, requests)
 }
 
+func TestForbiddenFileHasNoDefault(t *testing.T) {
+	newProxy(t, "", "read /web/**\nnone /web/s7/weight").expectDenied("/web/s7/weight")
+}
+
 func TestEmptyListsAreCheckedAgainOnlyWithNewRules(t *testing.T) {
-	p := newProxy(t, "", "read /web/**\nnone /web/s7/weight")
-	_, warnings, err := p.render()
+	p := newProxy(t, "", "read /web/**")
+	_, err := p.render()
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{"/web/s7/weight counts as missing: permission denied"}, warnings)
 
 	p.write("/web/s1/addr", "y")
 	assert.Equal(t, nil, p.files.Next(t.Context()))
-	requests, _, err := p.render()
+	requests, err := p.render()
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 0, requests)
 
@@ -135,8 +137,7 @@ func TestListIsNotEmptyBeforeMirrorHasNewRules(t *testing.T) {
 func TestSharedRequestFindsFilesOutsideOfGlob(t *testing.T) {
 	p := newProxy(t, "/web/*/*", "read /web/**")
 	p.write("/web/s9/tags/a", "")
-	requests, warnings, err := p.render()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, []string{"/web/s9/tags/** counts as empty: the requested files are outside of -glob"}, warnings)
+	requests, err := p.render()
+	assert.Equal(t, "/web/s9/tags/** is outside of -glob /web/*/*", fmt.Sprint(err))
 	assert.Equal(t, 1, requests)
 }

@@ -35,7 +35,7 @@ type Files struct {
 // execution holds the state that a template's functions record during one Execute.
 type execution struct {
 	lookups   lookups
-	maybeDirs []string // up to fewGlobs plain paths that matched nothing, and may be directories
+	maybeDirs map[string]bool // the plain paths whose listing is empty, which may be directories
 	// maybeFiles holds up to fewGlobs globs for which the template function "tree" found nothing, perhaps
 	// because its argument is a file instead of a directory.
 	maybeFiles []string

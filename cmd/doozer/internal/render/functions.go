@@ -80,21 +80,43 @@ func (l *Files) findFile(path string) (client.File, bool, error) {
 		return client.File{}, false, err
 	}
 	if !l.includesPath(path) {
-		return client.File{}, false, fmt.Errorf("%s is outside of -glob %s",
-			path, cmp.Or(l.glob, "(default: all outside of /ctl)"))
+		return client.File{}, false, l.outsideError(path)
 	}
 	f, ok := l.files[path]
 	l.noteLookup(path, f.Path)
 	return f, ok, l.need(path)
 }
 
-// includesPath reports whether the glob matches a path.
+// outsideError returns the error for a path or a glob whose files -glob does not match.
+func (l *Files) outsideError(glob string) error {
+	return validate.Errorf("%s is outside of -glob %s", glob, cmp.Or(l.glob, "(default: all outside of /ctl)"))
+}
+
+// needListing is need for a listing. It returns an error if -glob can never match a file of the listing,
+// which would then stay empty.
+func (l *Files) needListing(glob string) error {
+	start := func(glob string) string {
+		if i := strings.IndexAny(glob, "?*"); i >= 0 {
+			return glob[:i]
+		}
+		return dirPrefix(glob)
+	}
+	if a, b := start(glob), start(l.glob); !strings.HasPrefix(a, b) && !strings.HasPrefix(b, a) {
+		return l.outsideError(glob)
+	}
+	if !isList(glob) {
+		glob += "**" // the file, or the files of the directory
+	}
+	return l.need(glob)
+}
+
+// includesPath reports whether the glob matches a path, or is a directory above it.
 func (l *Files) includesPath(path string) bool {
 	if l.glob == "" {
 		return !ctl.Contains(path)
 	}
 	g, err := store.CompileGlob(l.glob)
-	return err == nil && g.Match(path)
+	return err == nil && (g.Match(path) || strings.HasPrefix(path, dirPrefix(l.glob)))
 }
 
 func (l *Files) fileExists(path string) (bool, error) {
@@ -118,33 +140,40 @@ func (l *Files) getValue(path string, other ...string) (string, error) {
 	return f.Value, err
 }
 
-func (l *Files) getFiles(glob string) (list []file, err error) {
+// getFiles returns the files that match a glob, or that lie below a directory.
+func (l *Files) getFiles(glob string) ([]file, error) {
 	g, err := validate.Glob(glob)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.need(glob); err != nil {
+	if err := l.needListing(glob); err != nil {
 		return nil, err
 	}
 
+	list := l.matchFiles(g)
 	l.noteLookup(glob, "")
-	prefix := glob + "/"
-	if i := strings.IndexAny(glob, "?*"); i >= 0 {
-		prefix = glob[:i]
+	if len(list) > 0 {
+		l.noteLookup(glob, list[0].Path)
+	} else if !isList(glob) {
+		l.maybeDirs[glob] = true
 	}
+	return list, nil
+}
 
+// matchFiles returns the loaded files that match a glob, or that lie at or below a plain path.
+func (l *Files) matchFiles(g store.Glob) (list []file) {
+	prefix := dirPrefix(g.String())
+	wildcard := strings.IndexAny(prefix, "?*")
+	if wildcard >= 0 {
+		prefix = prefix[:wildcard]
+	}
 	order := l.inOrder()
 	for i := firstFrom(order, prefix); i < len(order) && strings.HasPrefix(order[i], prefix); i++ {
-		if path := strings.TrimSuffix(order[i], "/"); g.Match(path) {
+		if path := strings.TrimSuffix(order[i], "/"); wildcard < 0 || g.Match(path) {
 			list = append(list, newFile(l.files[path]))
 		}
 	}
-	if len(list) > 0 {
-		l.noteLookup(glob, list[0].Path)
-	} else if !isList(glob) && len(l.maybeDirs) < fewGlobs && !slices.Contains(l.maybeDirs, glob) {
-		l.maybeDirs = append(l.maybeDirs, glob)
-	}
-	return list, nil
+	return list
 }
 
 // inOrder returns the paths of all files in byte order, with a slash after each, so that the files
@@ -212,7 +241,7 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 		}
 	}
 	prefix := dirPrefix(dir)
-	if err := l.need(prefix + "**"); err != nil {
+	if err := l.needListing(prefix + "**"); err != nil {
 		return nil, err
 	}
 

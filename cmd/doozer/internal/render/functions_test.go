@@ -74,7 +74,7 @@ func TestTemplateIndex(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		`{{ls "/t"}} {{lsdir "/t"}} {{ls "/t/a/"}} {{lsdir "/t/a"}} {{ls "/"}} {{ls "/none"}} {{ls "/a"}}`: "[a a-b a.b a0 ab b] [a a.b ab] [x y] [y] [a t t0 u] [] []",
-		`{{getvs "/t/a/*"}} {{getvs "/t/a*"}} {{getvs "/a"}} {{getvs "/t/a"}} {{getvs "/t/*/x"}}`:          "[/t/a/x] [/t/a-b /t/a0] [/a] [] [/t/a.b/x /t/a/x /t/ab/x]",
+		`{{getvs "/t/a/*"}} {{getvs "/t/a*"}} {{getvs "/a"}} {{getvs "/t/a"}} {{getvs "/t/*/x"}}`:          "[/t/a/x] [/t/a-b /t/a0] [/a] [/t/a/x /t/a/y/z] [/t/a.b/x /t/a/x /t/ab/x]",
 		`{{getvs "/**"}}`: "[/a /t/a-b /t/a.b/x /t/a/x /t/a/y/z /t/a0 /t/ab/x /t/b /t0/x /u]",
 	} {
 		assert.Equal(t, want, rendered(t, l, text), text)

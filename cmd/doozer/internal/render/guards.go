@@ -148,71 +148,11 @@ func (g *nullGuard) checkOutput(v any) (any, error) {
 	return v, nil
 }
 
-// addGuards appends the null check to each printing action in nodes, and checks their pipelines with
-// checkPipeline.
-func addGuards(tree *parse.Tree, nodes ...parse.Node) (err error) {
-	for _, node := range nodes {
-		switch n := node.(type) {
-		case *parse.ListNode:
-			if n != nil {
-				err = addGuards(tree, n.Nodes...)
-			}
-		case *parse.IfNode:
-			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
-		case *parse.RangeNode:
-			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
-		case *parse.WithNode:
-			err = addGuards(tree, n.Pipe, n.List, n.ElseList)
-		case *parse.PipeNode:
-			err = checkPipeline(tree, n)
-		case *parse.ActionNode:
-			err = checkPipeline(tree, n.Pipe)
-			if len(n.Pipe.Decl) == 0 {
-				call := []parse.Node{parse.NewIdentifier(outputFunction).SetTree(tree).SetPos(n.Pos)}
-				guard := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: n.Pos, Args: call}
-				n.Pipe.Cmds = append(n.Pipe.Cmds, guard)
-			}
-		}
-		if err != nil {
-			return err
+// addGuards appends the null check to each printing action.
+func addGuards(trees []*parse.Tree) {
+	for _, n := range nodesOf[*parse.ActionNode](trees) {
+		if len(n.Pipe.Decl) == 0 {
+			n.Pipe.Cmds = append(n.Pipe.Cmds, newCall(n.Pos, outputFunction))
 		}
 	}
-	return nil
-}
-
-// checkPipeline returns an error if a stage would drop the text that is piped into it.
-func checkPipeline(tree *parse.Tree, pipe *parse.PipeNode) error {
-	for i, cmd := range pipe.Cmds {
-		meant := meantFunction(cmd.Args)
-		if i > 0 && meant != "" {
-			place, _ := tree.ErrorContext(cmd)
-			return fmt.Errorf("template: %s: %s takes the text as its first argument; in a pipeline use %s", place, cmd.Args[0], meant)
-		}
-		err := addGuards(tree, cmd.Args...)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// meantFunction returns "replaceAll" or "splitList" if a pipeline stage calls replace or split with
-// constants that only make sense in the other argument order. Otherwise it returns "". A stage such as
-// replace "http://HOST" "HOST" is correct.
-func meantFunction(call []parse.Node) string {
-	var texts []string
-	for _, arg := range call[1:] {
-		constant, ok := arg.(*parse.StringNode)
-		if !ok {
-			return ""
-		}
-		texts = append(texts, constant.Text)
-	}
-	switch name := call[0].String(); {
-	case name == "replace" && len(texts) == 2 && (texts[1] == "" || !strings.Contains(texts[0], texts[1])):
-		return "replaceAll"
-	case name == "split" && len(texts) == 1 && len(strings.TrimSpace(texts[0])) <= 1:
-		return "splitList"
-	}
-	return ""
 }

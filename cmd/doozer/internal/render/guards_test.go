@@ -48,8 +48,8 @@ func TestNullAndPipelines(t *testing.T) {
 		`{{template "d" .}}`:                    "null or missing",
 		`{{printf "%d" .port}}`:                 "null or missing",
 		`{{.port | urlquery}}`:                  "null or missing",
-		`{{"a-b" | replace "-" "_"}}`:           "use replaceAll",
-		`{{range ("a,b" | split ",")}}{{end}}`:  "use splitList",
+		`{{"a-b" | replace "-" "_"}}`:           "did you mean replaceAll",
+		`{{range ("a,b" | split ",")}}{{end}}`:  "did you mean splitList",
 	} {
 		_, err := execute(text)
 		assert.T(t, err != nil && strings.Contains(err.Error(), says), text, err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"text/template/parse"
 	"unicode"
+
+	"github.com/ha/doozer/cmd/doozer/internal/validate"
 )
 
 // This file recognizes template functions of confd, consul-template and Sprig, and suggests Doozer's
@@ -84,18 +86,19 @@ func explainUnknownFunctions(text string) (advice []string) {
 	return append(advice, `"doozer help template" lists all functions`)
 }
 
-// findSwappedArguments returns a warning for each call in a template whose arguments seem to be in the
-// order of another tool.
-func findSwappedArguments(trees []*parse.Tree) (warnings []string) {
+// checkArgumentOrder returns an error for the calls in a template whose arguments seem to be in the order
+// of another tool.
+func checkArgumentOrder(trees []*parse.Tree) error {
+	var swapped validate.Problems
 	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
 		for i, cmd := range pipe.Cmds {
 			if problem := checkOrder(cmd, i > 0); problem != "" {
 				place, _ := trees[0].ErrorContext(cmd)
-				warnings = append(warnings, place+": "+problem)
+				swapped.Add(validate.Errorf("%s: %s (if the order is right, pass variables, without a pipe)", place, problem))
 			}
 		}
 	}
-	return warnings
+	return swapped.Err()
 }
 
 // textLast maps each function that takes its text first to the variant that takes it last, as in Sprig.
@@ -103,7 +106,7 @@ var textLast = map[string]string{
 	"contains": "hasText", "replace": "replaceAll", "split": "splitList", "join": "joinList",
 }
 
-// checkOrder returns a warning if a call seems to have its arguments in the wrong order, or "".
+// checkOrder says what to write if a call seems to have its arguments in the wrong order, or returns "".
 func checkOrder(cmd *parse.CommandNode, isPiped bool) string {
 	name, args := cmd.Args[0].String(), cmd.Args[1:]
 	switch {
@@ -148,13 +151,14 @@ func hasLetters(arg parse.Node) bool {
 	return ok && strings.ContainsFunc(constant.Text, unicode.IsLetter)
 }
 
-// adviceForService returns the template call to use instead for a DNS name, or for a query of
-// consul-template: TAG.NAME@DATACENTER~NEAR|FILTER. For a plain name or a path it returns "".
-func adviceForService(query string) string {
+// parseServiceQuery returns the service that a DNS name stands for, or a query of consul-template:
+// TAG.NAME@DATACENTER~NEAR|FILTER. It also returns the template call to use instead. For a plain name or a
+// path, both are "".
+func parseServiceQuery(query string) (name, call string) {
 	if strings.Contains(query, "/") || !strings.ContainsAny(query, ".@~|") {
-		return ""
+		return "", ""
 	}
-	name := query
+	name = query
 	if i := strings.IndexAny(name, "@~|"); i >= 0 {
 		name = name[:i]
 	}
@@ -162,7 +166,7 @@ func adviceForService(query string) string {
 		name = strings.TrimSuffix(name, zone)
 	}
 	if i := strings.LastIndexByte(name, '.'); i >= 0 {
-		return fmt.Sprintf("service %q | withTag %q", name[i+1:], name[:i])
+		return name[i+1:], fmt.Sprintf("service %q | withTag %q", name[i+1:], name[:i])
 	}
-	return fmt.Sprintf("service %q", name)
+	return name, fmt.Sprintf("service %q", name)
 }

@@ -21,7 +21,6 @@ type Template struct {
 	nulls  *nullGuard
 	files  *Files
 
-	warnings []string        // the warnings that Parse has found
 	reported map[string]bool // the warnings that existed at the previous call of NewWarnings
 }
 
@@ -41,17 +40,15 @@ func Parse(name, text string, files *Files) (*Template, error) {
 		trees = append(trees, t.Tree)
 	}
 
-	warnings := findSwappedArguments(trees) // before the trees are rewritten, because the warnings quote them
+	if err := checkArgumentOrder(trees); err != nil { // before the trees are rewritten, because the error quotes them
+		return nil, err
+	}
 	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
 		rewriteDefaults(pipe)
 	}
 	addConditionChecks(trees)
-	for _, tree := range trees {
-		if err := addGuards(tree, tree.Root); err != nil {
-			return nil, validate.Error(err.Error())
-		}
-	}
-	return &Template{parsed: parsed, nulls: nulls, files: files, warnings: warnings}, nil
+	addGuards(trees)
+	return &Template{parsed: parsed, nulls: nulls, files: files}, nil
 }
 
 // Execute renders the template. If the template asks for files that were not read yet, Execute calls
@@ -60,7 +57,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
-		t.files.execution = execution{unquoted: make(unquotedTexts)}
+		t.files.execution = execution{maybeDirs: make(map[string]bool), unquoted: make(unquotedTexts)}
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

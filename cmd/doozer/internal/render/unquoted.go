@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"text/template/parse"
@@ -11,7 +12,7 @@ import (
 
 // YAML parsers disagree about some unquoted words: "no" is a string in YAML 1.2 and here, but false in
 // YAML 1.1 and in Helm. So toYaml adds no quotes to a string that fromYaml has read without them, and a
-// template that uses such a "no" as a condition gets a warning.
+// template that uses such a "no" as a condition fails.
 
 // unquotedTexts has a private copy of each key and value that fromYaml has read without quotes. The
 // address of that copy distinguishes it from an equal string from elsewhere. A separate type would not
@@ -69,24 +70,29 @@ func (u unquotedTexts) withPlainScalars(v any) any {
 	return v
 }
 
-// conditionFunction names the template function that is inserted into conditions, to warn that an
-// unquoted YAML word such as "no" is true.
+// conditionFunction names the template function that is inserted into conditions, to refuse an
+// unquoted YAML word such as "no".
 const conditionFunction = "condition"
 
-// checkCondition returns the value of a condition, and warns if YAML 1.1 would read it as false. The
-// value still counts as true, because {{with .gzip}}gzip {{.}};{{end}} has to print "off".
-func (l *Files) checkCondition(place string, v any) any {
+// checkCondition returns the value of a condition, or an error if that is true here and false in YAML 1.1.
+func (l *Files) checkCondition(place string, v any) (any, error) {
 	switch text, _ := v.(string); text {
 	case "n", "N", "no", "No", "NO", "off", "Off", "OFF":
 		if l.unquoted.isMarked(text) {
-			l.warnf("%s: the unquoted YAML value %s is a string here, so it counts as true, unlike in Helm; write false in the file, or add quotes",
-				place, text)
+			return nil, fmt.Errorf("%s: the unquoted YAML value %s is a string here, but false in Helm: "+
+				"write false in the file, or add quotes", place, text)
 		}
 	}
-	return v
+	return v, nil
 }
 
-// addConditionChecks rewrites a template that uses fromYaml, so that it warns if a condition tests an
+// usesValue reports whether the body of a "with" uses the value, as in {{with .gzip}}gzip {{.}};{{end}},
+// where "off" is meant as a text.
+func usesValue(n *parse.WithNode) bool {
+	return len(n.Pipe.Decl) > 0 || len(nodesOf[*parse.DotNode]([]*parse.Tree{{Root: n.List}})) > 0
+}
+
+// addConditionChecks rewrites a template that uses fromYaml, so that it fails if a condition tests an
 // unquoted YAML word such as "no". The functions "or" and "default" need no check, since they return a
 // true value unchanged.
 func addConditionChecks(trees []*parse.Tree) {
@@ -123,6 +129,8 @@ func addConditionChecks(trees []*parse.Tree) {
 		n.Pipe.Cmds = append(n.Pipe.Cmds, check(n.Pipe))
 	}
 	for _, n := range nodesOf[*parse.WithNode](trees) {
-		n.Pipe.Cmds = append(n.Pipe.Cmds, check(n.Pipe))
+		if !usesValue(n) {
+			n.Pipe.Cmds = append(n.Pipe.Cmds, check(n.Pipe))
+		}
 	}
 }

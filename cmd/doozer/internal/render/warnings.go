@@ -1,21 +1,18 @@
 package render
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
-// warnf notes a likely mistake that does not stop the current Execute.
+// warnf notes an oddity that does not stop the current Execute.
 func (l *Files) warnf(format string, args ...any) {
 	l.warnings = append(l.warnings, fmt.Sprintf(format, args...))
 }
 
-// NewWarnings returns the likely mistakes in the template and in its latest Execute, except those
-// that were already there at the previous call.
+// NewWarnings returns the warnings of the latest Execute, except those that were
+// already there at the previous call.
 func (t *Template) NewWarnings() (warnings []string) {
 	before := t.reported
 	t.reported = make(map[string]bool)
-	for _, warning := range slices.Concat(t.warnings, t.files.warnings) {
+	for _, warning := range t.files.warnings {
 		if !before[warning] && !t.reported[warning] {
 			warnings = append(warnings, warning)
 		}

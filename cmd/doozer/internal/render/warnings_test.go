@@ -8,44 +8,64 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-func TestLikelyMistakesWarnOnce(t *testing.T) {
+// withWords returns a template whose dot is the YAML of /words.
+func withWords(text string) string {
+	return `{{$s := "a-b"}}{{with fromYaml (getv "/words") -}}` + "\n" + text + "{{end}}"
+}
+
+func TestLikelyMistakesFail(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{if .debug}}x{{end}}`:                              "t:2:5: the unquoted YAML value no is a string",
+		`{{with .gzip}}x{{end}}`:                             "YAML value Off",
+		`{{if 0}}{{else if .debug | default false}}x{{end}}`: "YAML value no",
+		`{{if or .debug 0}}x{{end}}`:                         "YAML value no",
+		`{{if and .debug 1}}x{{end}}`:                        "YAML value no",
+		`{{if and 1 .debug}}x{{end}}`:                        "YAML value no",
+		`{{not .debug}}`:                                     "YAML value no",
+		`{{.debug | not}}`:                                   "YAML value no",
+
+		`{{$s | contains "a"}}`:              `did you mean hasText "a"?`,
+		`{{$s | contains .land}}`:            `hasText .land?`,
+		`{{contains "a" (trim $s)}}`:         `hasText "a" (trim $s)?`,
+		`{{contains "a" "a-b"}}`:             `hasText "a" "a-b"?`,
+		`{{replace "-" "_" $s}}`:             `replaceAll "-" "_" $s?`,
+		`{{replace "a" .land $s}}`:           `replaceAll "a" .land $s?`,
+		`{{$s | replace "--" "-"}}`:          `replaceAll "--" "-"?`,
+		`{{range split "-" $s}}{{.}}{{end}}`: `splitList "-" $s?`,
+		`{{$s | split "::"}}`:                `splitList "::"?`,
+		`{{hasPrefix $s "a"}}`:               `hasPrefix "a" $s?`,
+
+		`{{service "canary.web"}}`: `did you mean service "web" | withTag "canary"?`,
+		`{{service "web@dc1"}}`:    `did you mean service "web"?`,
+		`{{service "web.doozer"}}`: `did you mean service "web"?`,
+	} {
+		tmpl, err := Parse("t", withWords(text), sampleFiles())
+		if err == nil {
+			_, err = tmpl.Execute(nil)
+		}
+		assert.T(t, strings.Contains(fmt.Sprint(err), want), text, err)
+	}
+}
+
+func TestRightTextsWarnAtMostOnce(t *testing.T) {
 	for _, c := range []struct{ text, output, warning string }{
-		{`{{if .debug}}x{{end}}`, "x", "t:2:5: the unquoted YAML value no is a string"},
-		{`{{with $g := .gzip}}{{$g}}{{end}}`, "Off", "YAML value Off"},
-		{`{{if 0}}{{else if .debug | default false}}x{{end}}`, "x", "YAML value no"},
-		{`{{if or .debug 0}}x{{end}}`, "x", "YAML value no"},
-		{`{{if and .debug 1}}x{{end}}`, "x", "YAML value no"},
-		{`{{if and 1 .debug}}x{{end}}`, "x", "YAML value no"},
-		{`{{not .debug}}`, "false", "YAML value no"},
-		{`{{.debug | not}}`, "false", "YAML value no"},
+		{`{{with $g := .gzip}}{{$g}}{{end}} {{with .gzip}}{{.}}{{end}}`, "Off Off", ""},
 		{`{{if and .land .tagged .tls "no" (eq .debug "no")}}{{or .gzip "on"}}{{end}}`, "Off", ""},
 		{`{{and 0 .missing 1}} {{not nil}} {{if index . "missing"}}x{{end}}`, "0 true ", ""},
 
-		{`{{$s | contains "a"}}`, "false", `did you mean hasText "a"?`},
-		{`{{$s | contains .land}}`, "false", `hasText .land?`},
-		{`{{contains "a" (trim $s)}}`, "false", `hasText "a" (trim $s)?`},
-		{`{{contains "a" "a-b"}}`, "false", `hasText "a" "a-b"?`},
-		{`{{replace "-" "_" $s}}`, "-", `replaceAll "-" "_" $s?`},
-		{`{{replace "a" .land $s}}`, "a", `replaceAll "a" .land $s?`},
-		{`{{$s | replace "--" "-"}}`, "a-ba-b", `replaceAll "--" "-"?`},
-		{`{{range split "-" $s}}{{.}}{{end}}`, "-", `splitList "-" $s?`},
-		{`{{$s | split "::"}}`, "[::]", `splitList "::"?`},
-		{`{{hasPrefix $s "a"}}`, "false", `hasPrefix "a" $s?`},
 		{`{{contains $s "a"}} {{contains "a-b,c" $s}} {{split $s "-"}} {{split "a-b" "-"}}`, "true true [a b] [a b]", ""},
 		{`{{replace $s "-" "_"}} {{replace "//HOST" "HOST" $s}} {{"c" | replace $s "b"}}`, "a_b //a-b a-c", ""},
+		{`{{$a := "a"}}{{contains $a $s}} {{hasPrefix $s $a}}`, "false false", ""},
 
-		{`{{service "canary.web"}}`, "[]", `did you mean service "web" | withTag "canary"?`},
-		{`{{service "web@dc1"}}`, "[]", `did you mean service "web"?`},
-		{`{{service "web.doozer"}}`, "[]", `did you mean service "web"?`},
-		{`{{service "a.b"}} {{service "db"}} {{service "/services/c.d"}}`, "[10.0.0.2:80] [] []", ""},
+		{`{{getvs "/app/db"}} {{getvs "/app/db/port"}} {{getvs "/app/d"}}`, "[5432 no] [5432] []", ""},
+		{`{{service "a.b"}} {{service "db"}} {{service "eu.db"}} {{service "/services/c.web"}}`, "[10.0.0.2:80] [] [] []", ""},
 		{`{{len (service "web")}} {{len (service "web")}}`, "2 2", "/services/web/c is left out"},
 
 		{`{{join (json "null") ","}}`, "", "a null or missing list"},
 		{`{{json "null" | joinList ","}}`, "", "a null or missing list"},
 		{`{{join (json "[]") ","}}{{join (ls "/none") ","}}`, "", ""},
 	} {
-		const start = `{{$s := "a-b"}}{{with fromYaml (getv "/words") -}}` + "\n"
-		tmpl, err := Parse("t", start+c.text+"{{end}}", sampleFiles())
+		tmpl, err := Parse("t", withWords(c.text), sampleFiles())
 		assert.Equal(t, nil, err, c.text)
 		for _, want := range []string{c.warning, ""} {
 			output, err := tmpl.Execute(nil)

@@ -1,10 +1,8 @@
 package web
 
 import (
-	"context"
 	"strings"
 
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
@@ -37,19 +35,19 @@ func kindIn(v visible.View, g store.Glob) int64 {
 	return rev
 }
 
-// isOfDirectory reports whether the glob of a watch is the path of a directory. The state before its first
-// change decides. If there was nothing at the path, the present state decides for a new watch. A watch
-// that continues does not change its meaning then, since it would lack the changes in between.
-func (s *Server) isOfDirectory(ctx context.Context, who *rights.Login, spec watchSpec, isNew bool) bool {
+// isOfDirectory reports whether the glob of a new watch is the path of a directory. The state before its
+// first change decides, or the present state if there was nothing at the path. The watch's positions record
+// the answer: a watch that changed its meaning when it continues would lack the changes in between.
+func (rq *request) isOfDirectory(spec watchSpec) bool {
 	if _, isPlain := spec.glob.Path(); !isPlain {
 		return false
 	}
 	kind := store.Missing
-	if then, err := s.cfg.Store.At(spec.after.rev); err == nil {
-		kind = kindIn(visible.New(ctx, then, who.User()), spec.glob)
+	if then, err := rq.cfg.Store.At(spec.after.rev); err == nil {
+		kind = kindIn(rq.visible(then), spec.glob)
 	}
-	if kind == store.Missing && isNew {
-		kind = kindIn(visible.New(ctx, s.cfg.Store.View(), who.User()), spec.glob)
+	if kind == store.Missing {
+		kind = kindIn(rq.visible(rq.cfg.Store.View()), spec.glob)
 	}
-	return kind == store.Dir || spec.after.isOfDir
+	return kind == store.Dir
 }

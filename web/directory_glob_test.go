@@ -33,3 +33,13 @@ func TestDirectoryStandsForItsFiles(t *testing.T) {
 	w.set("/d/b", "two")
 	assert.T(t, strings.HasPrefix(next().data, `{"path":"/d/b"`))
 }
+
+// Otherwise a mirror would get the directory's later files, and lack the earlier ones.
+func TestWatchOfAFileKeepsItsMeaning(t *testing.T) {
+	w, url := loneNode(t, store.Config{})
+	w.set("/d/a", "one")
+	next := watch(t, url, "?glob=/d", "Last-Event-ID", "1")
+	w.del("/d/a")
+	w.set("/d", "two")
+	assert.T(t, strings.HasPrefix(next().data, `{"path":"/d",`))
+}

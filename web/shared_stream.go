@@ -233,7 +233,7 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 		defer st.meter.Watches.Add(-1)
 	}
 	spec := w.spec
-	if st.isOfDirectory(ctx, st.who, spec, false) {
+	if spec.after.isOfDir {
 		spec.glob = globBelow(spec.glob)
 	}
 	changes, release, err := st.openWatch(ctx, st.who, spec)
@@ -258,7 +258,7 @@ func (w *sharedWatch) addChange(ev *store.Event) {
 	st := w.stream
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	w.sent = positionAfter(ev, w.changes)
+	w.sent.moveTo(positionAfter(ev, w.changes))
 	w.addIndex()
 	st.encodeChange(&st.out, ev, w.sent, w.index)
 }
@@ -296,7 +296,7 @@ func (w *sharedWatch) addPositionIfDue() (isAdded bool) {
 		return false
 	}
 	if offered > w.sent.rev {
-		w.sent = watchPosition{rev: offered}
+		w.sent.moveTo(watchPosition{rev: offered})
 	}
 	w.isDue = false
 	w.noteNoBacklog()

@@ -155,7 +155,7 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 		return watchSpec{}, err
 	}
 	spec := watchSpec{glob: glob, after: after, seen: after.lastRev()}
-	if rq.isOfDirectory(rq.ctx, rq.who, spec, rq.r.Header.Get("Last-Event-ID") == "") {
+	if after.isOfDir || rq.r.Header.Get("Last-Event-ID") == "" && rq.isOfDirectory(spec) {
 		spec.glob = globBelow(glob)
 		spec.after, _ = rq.watchStart(spec.glob, rev) // the same header has just been valid
 		spec.after.isOfDir, spec.seen = true, spec.after.lastRev()
@@ -240,14 +240,14 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 }
 
 func (w *watchStream) addChange(ev *store.Event) {
-	w.moveTo(positionAfter(ev, w.changes))
+	w.sent.moveTo(positionAfter(ev, w.changes))
 	w.encodeChange(&w.out, ev, w.sent, noIndex)
 }
 
-// moveTo advances the position of the client.
-func (w *watchStream) moveTo(p watchPosition) {
-	p.isOfDir = w.sent.isOfDir
-	w.sent = p
+// moveTo advances the position of a watch.
+func (p *watchPosition) moveTo(next watchPosition) {
+	next.isOfDir = p.isOfDir
+	*p = next
 }
 
 // positionAfter returns the position after the change that was last received from a watch.
@@ -315,7 +315,7 @@ func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	}
 
 	if known := w.beatRev(); w.changes.Quiet() && known > w.sent.rev {
-		w.moveTo(watchPosition{rev: known})
+		w.sent.moveTo(watchPosition{rev: known})
 	}
 	w.addBeat()
 	if ends {

@@ -78,6 +78,11 @@ func pathsOfAllRuns(m undo.Mark, named []string) []string {
 // beginRun checks whether this run continues an interrupted command. It returns m, the label that groups
 // the command's writes for undo, updated accordingly, and the cluster's current revision.
 func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goal) (_ undo.Mark, begun int64, err error) {
+	// Read the revision first. A client leaves a node without quorum sooner after a short read than after a
+	// search of the log, which may take long at a healthy node too.
+	if begun, err = cmd.Client.Rev(ctx); err != nil {
+		return m, 0, err
+	}
 	if m, err = m.Resume(ctx, source{Client: cmd.Client}, goals, cmd.User); err != nil {
 		return m, 0, err
 	}
@@ -87,8 +92,7 @@ func (cmd *Command) beginRun(ctx context.Context, m undo.Mark, goals []*undo.Goa
 		cmd.report("the node cannot search its log now: if the %s at revision %d was interrupted, it needs an undo of its own",
 			m.Kind, goals[0].UnsureRun)
 	}
-	begun, err = cmd.Client.Rev(ctx)
-	return m, begun, err
+	return m, begun, nil
 }
 
 // NewWriter returns the writer for an import or a copy that is not a push. target has the present files,

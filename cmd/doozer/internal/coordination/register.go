@@ -2,6 +2,7 @@ package coordination
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"path"
@@ -14,6 +15,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/quantity"
 )
 
@@ -150,7 +152,11 @@ func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client
 	var r *client.Registration
 	err := inv.StartWithQuorum(ctx, true, func(ctx context.Context) (err error) {
 		if !s.replace {
-			if predecessor, err := s.readPredecessor(ctx, inv.Client); predecessor != nil || err != nil {
+			predecessor, err := s.readPredecessor(ctx, inv.Client)
+			for errors.Is(err, client.ErrNoQuorum) && wait.Sleep(ctx, subcmd.Pause) {
+				predecessor, err = s.readPredecessor(ctx, inv.Client)
+			}
+			if predecessor != nil || err != nil {
 				return err
 			}
 		}

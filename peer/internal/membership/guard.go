@@ -35,8 +35,8 @@ var errNoMode = errors.New("with recovery on, " + ctl.Durable + " cannot be dele
 	" to end the durable mode")
 
 // errManyQuotas refuses a quota that the store would ignore, or that would displace another one.
-var errManyQuotas = fmt.Errorf("a cluster has at most %d quotas: delete one below %s first",
-	store.MaxQuotas, ctl.Quotas)
+var errManyQuotas = fmt.Errorf("%w: a cluster has at most %d quotas: delete one below %s first",
+	store.ErrQuota, store.MaxQuotas, ctl.Quotas)
 
 // ErrFixedName refuses to change or delete ctl.Name.
 var ErrFixedName = errors.New("a cluster keeps its name: after the next restart of the nodes, " +

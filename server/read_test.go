@@ -106,11 +106,14 @@ func TestPlaces(t *testing.T) {
 func TestReadOfVisibleFileIsQuick(t *testing.T) {
 	node := newTestNode(t, store.Config{})
 	node.write(t, set(t, "/app/port", ""), set(t, "/app/tls.key", ""))
-	user, err := rights.Parse("u", []byte("read /app/**\nnone /**.key"))
-	assert.Equal(t, nil, err)
-	for path, want := range map[string]bool{"/app/port": false, "/app": true, "/app/tls.key": true, "/app/no.key": true} {
-		get := read{verb: proto.Request_GET, path: path}
-		assert.Equal(t, want, get.isLong(node.store.View(), user), path)
+	// A hidden file takes the same way as a missing one. It is long only if a rule can show a file below it.
+	for rules, isLong := range map[string]bool{"": false, "read /**.key/public": true} {
+		user, err := rights.Parse("u", []byte("read /app/**\nnone /**.key\n"+rules))
+		assert.Equal(t, nil, err)
+		for path, want := range map[string]bool{"/app/port": false, "/app": true, "/app/tls.key": isLong, "/app/no.key": isLong} {
+			get := read{verb: proto.Request_GET, path: path}
+			assert.Equal(t, want, get.isLong(node.store.View(), user), rules, path)
+		}
 	}
 }
 

@@ -56,6 +56,7 @@ type parentNode struct {
 	t      *testing.T
 	addr   string
 	client *client.Client
+	secret string
 }
 
 // startParent starts a node with -etcd, and with the secret and the TLS of a client's settings.
@@ -74,7 +75,7 @@ func startParent(t *testing.T, cfg client.Config, flags ...string) *parentNode {
 	c, err := cfg.Dial(patientContext(t), addr)
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { c.Close() })
-	return &parentNode{p, t, addr, c}
+	return &parentNode{p, t, addr, c, cfg.Secret}
 }
 
 // await waits until a condition holds.
@@ -131,7 +132,12 @@ func (n *parentNode) awaitLine(text string) {
 func (n *parentNode) awaitPage(path, text string) {
 	n.t.Helper()
 	n.await(text, func() bool {
-		answer, err := http.Get(strings.TrimSuffix(n.Node().Web, "/") + path)
+		q, err := http.NewRequest("GET", strings.TrimSuffix(n.Node().Web, "/")+path, nil)
+		assert.Equal(n.t, nil, err)
+		if n.secret != "" {
+			q.SetBasicAuth("", n.secret)
+		}
+		answer, err := http.DefaultClient.Do(q)
 		assert.Equal(n.t, nil, err)
 		defer answer.Body.Close()
 		body, _ := io.ReadAll(answer.Body)

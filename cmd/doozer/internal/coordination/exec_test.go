@@ -20,12 +20,14 @@ func TestExecFollowsAgain(t *testing.T) {
 	var errs bytes.Buffer
 	inv := subcmd.NewInvocation(nil, nil, &errs)
 	inv.Addr, inv.Command = addr, []string{"true"}
+	_, err := inv.File.Choose(inv.Addr, &inv.TLS)
+	assert.Equal(t, nil, err)
 	x := &execution{inv: inv, dir: "/config", live: render.FilesBelow("/config")}
 	assert.Equal(t, nil, x.source.start(t.Context(), inv, x.live))
 	defer inv.HangUp()
 
 	x.live.Close() // ends waiting calls with an error
-	_, err := inv.Client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
+	_, err = inv.Client.Set(t.Context(), "/config/a", client.Clobber, []byte("new"))
 	assert.Equal(t, nil, err)
 	env, err := x.nextEnviron(t.Context(), t.Context())
 	assert.Equal(t, nil, err)

@@ -23,7 +23,7 @@ import (
 func hello() *proto.Hello {
 	return &proto.Hello{
 		Version: 3,
-		Newest:  11,
+		Newest:  12,
 		Cluster: "local",
 		Alpha:   consensus.DefaultAlpha,
 		Id:      "STRANGERSTRANGER",

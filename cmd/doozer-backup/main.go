@@ -91,6 +91,10 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		e.jsonLog.Error("doozer-backup ends", "why", err)
 		return exitStatus(err)
 	}
+	if status := exitStatus(err); e.json && slices.Contains([]int{exitUsage, exitDamage, exitMissing}, status) {
+		cli.ReportAsJSON(errs, err, status)
+		return status
+	}
 	return reportError(errs, e.clientFile.Explain(err, e.addr))
 }
 

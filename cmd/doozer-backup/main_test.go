@@ -1,10 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -123,4 +126,16 @@ func TestEndBy(t *testing.T) {
 	status, by := endBy(t.Context(), exitInterrupted)
 	assert.Equal(t, exitInterrupted, status)
 	assert.Equal(t, nil, by)
+}
+
+func TestRefusalIsJSONOnRequest(t *testing.T) {
+	var out, errs bytes.Buffer
+	status := run(t.Context(), []string{"show", "-o", "json", "-d", filepath.Join(t.TempDir(), "none")}, nil, &out, &errs)
+	var refusal struct {
+		Error  string
+		Status int
+	}
+	assert.Equal(t, nil, json.Unmarshal(errs.Bytes(), &refusal), errs.String())
+	assert.Equal(t, []any{exitMissing, exitMissing, ""}, []any{status, refusal.Status, out.String()})
+	assert.T(t, strings.Contains(refusal.Error, "none"), refusal.Error)
 }

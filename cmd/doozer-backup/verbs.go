@@ -117,7 +117,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 	}
 
 	if v.json {
-		fs.Func("o", "the `format`: text, or json with one object per line", func(format string) error {
+		fs.Func("o", "the `format`: text, or json with one object per line, also for a refusal", func(format string) error {
 			if format != "text" && format != "json" {
 				return errors.New("the format is neither text nor json")
 			}

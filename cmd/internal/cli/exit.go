@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/sys/journald"
 	"github.com/ha/doozer/internal/text/redact"
 )
@@ -46,6 +47,15 @@ func Report(w io.Writer, program string, err error) {
 	if text := err.Error(); text != "" {
 		fmt.Fprintf(journald.Errors(w), "%s: %s\n", program, OneLine(err))
 	}
+}
+
+// ReportAsJSON writes a refusal as one JSON object, for a caller that has asked for JSON. w is standard
+// error, so that the next command of a pipeline cannot take the object for a result.
+func ReportAsJSON(w io.Writer, err error, status int) {
+	_ = jsonlines.NewEncoder(w).Encode(struct { // the exit status reports the failure in any case
+		Error  string `json:"error"`
+		Status int    `json:"status"`
+	}{OneLine(err), status})
 }
 
 // Warn writes a warning after the program's name.

@@ -14,7 +14,6 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/proto"
 )
@@ -81,17 +80,13 @@ func ReportError(stderr io.Writer, err error) int {
 }
 
 // ReportError is like the function ReportError. But with -o json, the line of a refusal is a JSON object.
-// It stays on standard error, so that the next command of a pipeline cannot take it for a result.
 func (inv *Invocation) ReportError(err error) int {
 	if err == nil || inv.Format != InJSON || err.Error() == "" {
 		return ReportError(inv.Errs, err)
 	}
 	switch status := ExitStatus(err); status {
 	case int(client.ErrRevMismatch.Code), cli.ExitUsage, ExitData:
-		_ = jsonlines.NewEncoder(inv.Errs).Encode(struct { // the exit status reports the failure in any case
-			Error  string `json:"error"`
-			Status int    `json:"status"`
-		}{cli.OneLine(err), status})
+		cli.ReportAsJSON(inv.Errs, err, status)
 		return status
 	}
 	return ReportError(inv.Errs, err)

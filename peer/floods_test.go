@@ -318,7 +318,10 @@ func floodList(t *testing.T, path, value string) {
 	setUser(t, admin, "new", "read /**")
 	assert.Equal(t, nil, takeLock(t, admin, "/lock/a").Err())
 	err = nil
-	for i := 0; i < 100 && err == nil; i++ { // A program that embeds the node has the limits of a client.
+	// A program that embeds the node has the limits of a client. The number of quotas has a limit of its
+	// own, so their flood leaves room in the tree.
+	room := max(0, 2*floodedTree-int(r.Store.Sizes().Bytes))
+	for i := 0; i < 100+room/8000 && err == nil; i++ {
 		m, _ := store.EncodeSet(fmt.Sprint(ctl.Dir, "/embedded", i), make([]byte, 8000), store.Clobber)
 		_, err = apitest.Write(ctx, r.Local, m)
 	}

@@ -11,12 +11,11 @@
 package proto
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -53,6 +52,7 @@ const (
 	Request_SAVED    Request_Verb = 36 // from the journal next to the node, rev: up to which it is on disk, value: the id of the cluster. There is no response
 	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators
 	Request_LOG      Request_Verb = 38 // path: a path or a glob, value: a LogFilter -> value: a LogPage. Both are JSON: see log.go
+	Request_EXPOSURE Request_Verb = 39 // path: the source of a copy or a move, value: its Transfers as JSON -> value: why it would take a file out of a denial, if so
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -80,6 +80,7 @@ var (
 		36: "SAVED",
 		37: "CLIENTS",
 		38: "LOG",
+		39: "EXPOSURE",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -104,6 +105,7 @@ var (
 		"SAVED":    36,
 		"CLIENTS":  37,
 		"LOG":      38,
+		"EXPOSURE": 39,
 		"ACCESS":   99,
 	}
 )
@@ -1219,7 +1221,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\x87\a\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\x95\a\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1248,7 +1250,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\vcommand_tag\x18\x1f \x01(\fR\n" +
 	"commandTag\x12\x16\n" +
 	"\x06reason\x18  \x01(\fR\x06reason\x12\x19\n" +
-	"\bno_value\x18! \x01(\bR\anoValue\"\xef\x01\n" +
+	"\bno_value\x18! \x01(\bR\anoValue\"\xfd\x01\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1274,7 +1276,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\bPROGRESS\x10#\x12\t\n" +
 	"\x05SAVED\x10$\x12\v\n" +
 	"\aCLIENTS\x10%\x12\a\n" +
-	"\x03LOG\x10&\x12\n" +
+	"\x03LOG\x10&\x12\f\n" +
+	"\bEXPOSURE\x10'\x12\n" +
 	"\n" +
 	"\x06ACCESS\x10c\"\xbb\x01\n" +
 	"\x04Page\x12\x12\n" +

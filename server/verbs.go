@@ -35,6 +35,7 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_GETDIR:   (*conn).serveGetDir,
 		proto.Request_WALK:     (*conn).serveWalk,
 		proto.Request_LOG:      (*conn).serveLog,
+		proto.Request_EXPOSURE: (*conn).serveExposure,
 		proto.Request_WAIT:     (*conn).serveWait,
 		proto.Request_WATCH:    (*conn).serveWatch,
 		proto.Request_PROGRESS: (*conn).serveProgress,

@@ -91,15 +91,10 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 }
 
 // checkExposure returns an error if a transfer would let a user read a file that one of its rules denies.
-// Only an administrator learns the user and the rule.
 func (rq *request) checkExposure(t *undo.Transfer, changes []undo.Change) error {
 	found := rights.FindExposure(rq.users.All(), t.From, t.Pairs(changes))
 	if found == nil || t.Expose {
 		return nil
 	}
-	text := found.Error()
-	if !rq.who.User().IsAdmin() {
-		text = "a user could read " + found.To + ", although a rule forbids " + found.From
-	}
-	return newError(http.StatusConflict, proto.Response_REV_MISMATCH, text)
+	return newError(http.StatusConflict, proto.Response_REV_MISMATCH, found.TextFor(rq.who.User()))
 }

@@ -17,6 +17,14 @@ func (e *Exposure) Error() string {
 	return fmt.Sprintf("the user %s could read %s, although the rule %q forbids %s", e.User, e.To, e.Denial, e.From)
 }
 
+// TextFor describes the exposure to a user. Only an administrator learns the user and the rule.
+func (e *Exposure) TextFor(u *User) string {
+	if u.IsAdmin() {
+		return e.Error()
+	}
+	return "a user could read " + e.To + ", although a rule forbids " + e.From
+}
+
 // FindExposure returns an Exposure, or nil if there is none. files yields the old and the new paths, and
 // the old ones are at or below root. The users have joined their groups.
 //

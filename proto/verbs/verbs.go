@@ -98,6 +98,7 @@ var protocol = Table{[Limit]Info{
 	proto.Request_SELF:     {Access: NoAccess, Does: Manages, Repeatable: true},
 	proto.Request_STATUS:   {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_LOG:      {Access: ReadAccess, Does: Manages, Repeatable: true},
+	proto.Request_EXPOSURE: {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_PROGRESS: {Access: ReadAccess, Does: Manages, Revision: true, Repeatable: true},
 	proto.Request_CLIENTS:  {Access: WriteAccess, Does: Manages, Repeatable: true}, // only administrators
 	proto.Request_SAVED:    {Access: WriteAccess, Does: Manages, Repeatable: true},

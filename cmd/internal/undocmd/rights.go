@@ -128,21 +128,40 @@ func deniedError(path string) error {
 }
 
 // CheckExposure returns an error if a copy or a move would let a user read a file that one of its rules
-// forbids: see rights.FindExposure. Only an administrator can see the rules, and so get that error.
+// forbids: see rights.FindExposure.
 func (cmd *Command) CheckExposure(ctx context.Context, root string, files iter.Seq2[string, string]) error {
-	users, err := readUsers(ctx, cmd.Client)
-	if found := rights.FindExposure(users, root, files); found != nil {
-		return refusalf(client.ErrRevMismatch, "%v: first deny the new path too, or add -expose if that is meant", found)
+	found, err := findExposure(ctx, cmd.Client, root, files)
+	if found != "" {
+		return refusalf(client.ErrRevMismatch, "%s: first deny the new path too, or add -expose if that is meant", found)
 	}
 	return err
 }
 
-// readUsers returns the valid users and groups, or none if the client may not read them. The users have
-// the rules of their groups.
-func readUsers(ctx context.Context, c *client.Client) (users []*rights.User, err error) {
-	if has, err := own.Rights(ctx, c); err != nil || has != proto.RightsAdmin {
-		return nil, err
+// findExposure describes an exposure, or returns "". An administrator reads the rules, which takes one request
+// for any number of files. Other users cannot, and ask the node. A node that lacks the verb cannot tell, and a
+// user that may not ask cannot write the copies either.
+func findExposure(ctx context.Context, c *client.Client, root string, files iter.Seq2[string, string]) (string, error) {
+	has, err := own.Rights(ctx, c)
+	if err != nil {
+		return "", err
 	}
+	if has != proto.RightsAdmin {
+		found, err := c.FindExposure(ctx, root, files)
+		if errors.Is(err, client.ErrUnknownVerb) || errors.Is(err, client.ErrPermission) {
+			return "", nil
+		}
+		return found, err
+	}
+
+	users, err := readUsers(ctx, c)
+	if found := rights.FindExposure(users, root, files); found != nil {
+		return found.Error(), nil
+	}
+	return "", err
+}
+
+// readUsers returns the valid users and groups. The users have the rules of their groups.
+func readUsers(ctx context.Context, c *client.Client) (users []*rights.User, err error) {
 	byName := make(map[string]*rights.User)
 	for f, err := range c.Walk(ctx, rights.FilePath("*")) {
 		if err != nil {

@@ -200,7 +200,10 @@ func (rq *request) endSession() error {
 		if err != nil {
 			return err
 		}
-		steps = append(steps, planRevocation(v, name).Steps()...)
+		if hasSession(v, name) {
+			_, leaseRev := v.Stat(ctl.SessionLease(name))
+			steps = append(steps, lockqueue.Revocation{Session: name, Lease: api.LeaseOf(v, name), LeaseRev: leaseRev}.Step())
+		}
 	}
 	rev, err := rq.commitSteps(steps, false)
 	if err != nil {
@@ -215,18 +218,6 @@ func (rq *request) endSession() error {
 		return err
 	}
 	return rq.send(written{Rev: rev})
-}
-
-// planRevocation returns the revocation of a session. It has no files if the session has ended in v.
-func planRevocation(v store.View, name string) lockqueue.Revocation {
-	r := lockqueue.Revocation{Session: name, Lease: api.LeaseOf(v, name)}
-	if hasSession(v, name) {
-		_, r.LeaseRev = v.Stat(ctl.SessionLease(name))
-		for link := range v.Owned(ctl.Links, name) {
-			r.Files = append(r.Files, ctl.Linked(link))
-		}
-	}
-	return r
 }
 
 // parseSession returns the session that a URL names. known lists the allowed parameters. It also reads

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
@@ -445,14 +446,12 @@ func TestRenewalHasNoHeadersOfPage(t *testing.T) {
 	}
 }
 
-func TestRevokedSessionKeepsItsPlaces(t *testing.T) {
+func TestRevocationIsRecorded(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set(ctl.Sessions+"/S", "1")
 	w.set(ctl.SessionLease("S"), "for 16s")
-	for _, file := range []string{"/lock/S-1", "/online/a"} {
-		w.set(file, "S")
-		w.set(ctl.Links+file, "S")
-	}
+	w.set("/lock/S-1", "S")
+	w.set(ctl.Links+"/lock/S-1", "S")
 	_, token := w.View().Get("/lock/S-1")
 	revoke := url + "/v1/sessions/S?revoke=1&place=/lock/S-1"
 	assert.Equal(t, 400, call(t, "DELETE", revoke, "").status)
@@ -462,10 +461,8 @@ func TestRevokedSessionKeepsItsPlaces(t *testing.T) {
 	answered := make(chan int)
 	go func() { answered <- call(t, "DELETE", fmt.Sprint(revoke, "&token=", token), "").status }()
 	poll.Until(t, "the session ends", func() bool { return !hasSession(w.View(), "S") })
-	place, _ := w.View().Get(ctl.Links + "/lock/S-1")
-	other, _ := w.View().Get(ctl.Links + "/online/a")
-	_, rev := w.View().Get("/lock/S-1")
-	assert.Equal(t, []any{"for 16s", "S", token}, []any{string(place), string(other), rev})
+	_, end := w.View().Get(ctl.Ended + "/S")
+	assert.Equal(t, "for 16s", lockqueue.RevokedTTL(w.View(), "S", end))
 	w.del(ctl.Ended + "/S")
 	assert.Equal(t, 200, <-answered)
 }

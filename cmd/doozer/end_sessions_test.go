@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"sync"
@@ -104,5 +105,41 @@ func TestEndingUnusedSessionsSparesEachHolder(t *testing.T) {
 		for i, l := range locks {
 			assert.T(t, l == nil || l.Err() == nil, i)
 		}
+	})
+}
+
+// Sessions take their first locks at all moments of the command. None of these locks is freed at once.
+func TestLockTakenJustBeforeEndOutlastsSession(t *testing.T) {
+	t.Setenv("DOOZER_RWSECRET", failoverSecret)
+	inVirtualTime(t, func(t *testing.T) {
+		c, server := startWithJobs(t)
+		sessions := make([]*client.Session, 60)
+		for i := range sessions {
+			sessions[i] = newSession(t, server)
+		}
+
+		var locking sync.WaitGroup
+		locks := make([]*client.Lock, len(sessions))
+		for i, s := range sessions {
+			locking.Go(func() {
+				time.Sleep(time.Duration(i) * 500 * time.Microsecond)
+				locks[i], _ = s.Lock(t.Context(), "/jobs/"+s.Name())
+			})
+		}
+		c.expect(t, 0, "end-sessions -f jobs")
+		locking.Wait()
+		assert.T(t, locks[0] != nil && locks[len(locks)-1] == nil, "the locks do not span the command")
+
+		next := newSession(t, server)
+		for i, s := range sessions {
+			if locks[i] != nil {
+				_, err := next.TryLock(t.Context(), "/jobs/"+s.Name())
+				assert.T(t, errors.Is(err, client.ErrLocked), i, err)
+			}
+		}
+
+		c.expect(t, 0, "del -now "+ctl.Sessions+"/"+sessions[0].Name()+" -1")
+		_, err := next.TryLock(t.Context(), "/jobs/"+sessions[0].Name())
+		assert.Equal(t, nil, err)
 	})
 }

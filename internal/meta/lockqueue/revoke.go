@@ -1,7 +1,6 @@
 package lockqueue
 
 import (
-	"slices"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -10,37 +9,35 @@ import (
 
 // A Revocation is the end of a session by another client than its own. The session's program may still
 // work under a lock: it learns of the end only when it hears from the cluster, and then needs its
-// lock-delay to stop. So the transaction that deletes the session also replaces the links of its places
-// by a TTL of one lease. The places keep their revisions, and so block their queues as if the session had
-// still to expire. A program that has stopped may delete its place earlier.
+// lock-delay to stop. So the transaction that deletes the session also writes its ctl.SessionLease, which an
+// ordinary end deletes. The members then give each of the session's locks a TTL of that lease, instead of
+// deleting it. They see all locks, also one that the session has taken just before its end.
+//
+// The locks keep their revisions, and so block their queues as if the session had still to expire. A program
+// that has stopped may delete its lock earlier.
 type Revocation struct {
 	Session string
-	Files   []string // the files that belong to the session
 	// Lease is how long the session lives after a renewal, including its lock-delay.
 	Lease time.Duration
 	// LeaseRev is the revision of the session's ctl.SessionLease, or store.Missing.
 	LeaseRev int64
 }
 
-// Places returns the session's places in the queues of locks and elections.
-func (r Revocation) Places() []string {
-	return slices.DeleteFunc(slices.Clone(r.Files), func(file string) bool { return ctl.LockOf(file, r.Session) == "" })
-}
-
-// TTL returns how long the places outlast the session.
+// TTL returns how long the locks outlast the session.
 func (r Revocation) TTL() time.Duration { return min(max(r.Lease, ctl.MinLifetime), ctl.MaxLifetime) }
 
-// Steps returns the Check and Set steps to commit together with the deletion of the session. They fail if
-// the session has set a lock-delay meanwhile. A session without places needs no steps.
-func (r Revocation) Steps() []store.Step {
-	places := r.Places()
-	if len(places) == 0 {
-		return nil
+// Step returns the Set step to commit together with the deletion of the session. It fails if the session has
+// set a lock-delay meanwhile.
+func (r Revocation) Step() store.Step {
+	return store.Step{Kind: store.Set, Path: ctl.SessionLease(r.Session), Value: ctl.FormatLifetime(r.TTL()), Rev: r.LeaseRev}
+}
+
+// RevokedTTL returns the TTL for the locks of a session that ended at the revision end. It returns "" if the
+// session was not revoked, or if that time has passed already.
+func RevokedTTL(v store.View, session string, end int64) string {
+	text, rev := v.Get(ctl.SessionLease(session))
+	if _, isTTL := ctl.ParseLifetime(string(text)); !isTTL || rev != end {
+		return ""
 	}
-	steps := []store.Step{{Kind: store.Check, Path: ctl.SessionLease(r.Session), Rev: r.LeaseRev}}
-	for _, place := range places {
-		steps = append(steps,
-			store.Step{Kind: store.Set, Path: ctl.Links + place, Value: ctl.FormatLifetime(r.TTL()), Rev: store.Clobber})
-	}
-	return steps
+	return string(text)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/peer/internal/registry"
@@ -182,6 +183,8 @@ func (c *cleaner) writeLeftovers(ctx context.Context, todo []leftover) (undone b
 type leftover struct {
 	path string
 	rev  int64
+	// ttl is set for the locks and the marker of a revoked session: see lockqueue.Revocation.
+	ttl string
 }
 
 // isIn reports whether the leftover still exists at its revision.
@@ -190,12 +193,29 @@ func (l leftover) isIn(v store.View) bool {
 	return l.rev > 0 && rev == l.rev
 }
 
-// deletionIn returns the steps that delete the leftover, and for a link also its file.
+// deletionIn returns the steps that delete the leftover, and for a link also its file. For the lock of a
+// revoked session, they hand the deletion over to a TTL.
 func (l leftover) deletionIn(v store.View) deletion {
-	if strings.HasPrefix(l.path, ctl.Links+"/") {
-		return deleteLinked(v, l.path[len(ctl.Links):], store.Clobber, l.rev)
+	file, isLink := strings.CutPrefix(l.path, ctl.Links+"/")
+	session, isMarker := strings.CutPrefix(l.path, ctl.Ended+"/")
+	del := store.Step{Kind: store.Del, Path: l.path, Rev: l.rev}
+	switch {
+	case l.ttl == "" && isLink:
+		return deleteLinked(v, "/"+file, store.Clobber, l.rev)
+	case l.ttl == "":
+		return deletion{del}
+	case isMarker:
+		return deletion{del, {Kind: store.Del, Path: ctl.SessionLease(session), Rev: l.rev}}
 	}
-	return deletion{{Kind: store.Del, Path: l.path, Rev: l.rev}}
+
+	link := l.path
+	if !isLink {
+		link = ctl.Links + l.path
+	}
+	return deletion{
+		{Kind: store.Check, Path: l.path, Rev: l.rev},
+		{Kind: store.Set, Path: link, Value: []byte(l.ttl), Rev: store.Clobber},
+	}
 }
 
 // readEnded returns at most the given number of markers from ctl.Ended, and a view with all files of
@@ -205,7 +225,7 @@ func (c *cleaner) readEnded(most int) (v store.View, notes []leftover) {
 	for name := range registry.Names(v, ctl.Ended) {
 		path := ctl.Ended + "/" + name
 		if _, rev := v.Get(path); rev > 0 {
-			notes = append(notes, leftover{path, rev})
+			notes = append(notes, leftover{path, rev, lockqueue.RevokedTTL(v, name, rev)})
 		}
 		if len(notes) == most {
 			break
@@ -223,7 +243,11 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 			if len(left) == most {
 				return left, false
 			}
-			left = append(left, leftover{link, rev})
+			l := leftover{path: link, rev: rev}
+			if ctl.LockOf(link, session) != "" || strings.HasPrefix(link, ctl.Links+store.OldLockDir+"/") {
+				l.ttl = note.ttl
+			}
+			left = append(left, l)
 		}
 
 		// Locks in the style of 2011 are deleted with their session although they have no link.
@@ -231,8 +255,9 @@ func (c *cleaner) leftoversOf(v store.View, ended []leftover, most int) (left []
 			if len(left) == most {
 				return left, false
 			}
-			if owner, _ := v.Get(ctl.Links + lock); string(owner) != session {
-				left = append(left, leftover{lock, rev})
+			owner, linkRev := v.Get(ctl.Links + lock)
+			if hasGotTTL := note.ttl != "" && linkRev > note.rev; string(owner) != session && !hasGotTTL {
+				left = append(left, leftover{lock, rev, note.ttl})
 			}
 		}
 	}

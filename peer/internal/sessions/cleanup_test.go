@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/peer/internal/membership"
 	"github.com/ha/doozer/store"
 )
@@ -310,5 +311,40 @@ func TestLateDeletions(t *testing.T) {
 	for _, path := range []string{"/ctl/sess/s", "/e"} {
 		_, rev := l.st.View().Get(path)
 		assert.T(t, rev > 0, path)
+	}
+}
+
+func TestLocksOfRevokedSessionGetTTL(t *testing.T) {
+	for _, isRevoked := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTree(t)
+			l.put(t, ctl.Sessions+"/s", "")
+			l.put(t, "/lock/of-2011", "s")
+			for _, file := range []string{"/jobs/s-1", "/lock/s-2", "/online/a"} {
+				l.put(t, file, "s")
+				l.put(t, ctl.Links+file, "s")
+			}
+			steps := []store.Step{{Kind: store.Del, Path: ctl.Sessions + "/s", Rev: store.Clobber}}
+			want := ""
+			if isRevoked {
+				steps, want = append(steps, lockqueue.Revocation{Session: "s", Lease: 16 * time.Second}.Step()), "for 16s"
+			}
+			end, err := store.EncodeTxn(steps)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, []error{nil}, l.apply([][]byte{end}))
+			endRev := l.st.View().Rev()
+
+			l.clear(t, membership.Turn{First: true}, 0)
+			v := l.st.View()
+			for _, lock := range []string{"/jobs/s-1", "/lock/s-2", "/lock/of-2011"} {
+				_, rev := v.Get(lock)
+				ttl, _ := v.Get(ctl.Links + lock)
+				assert.Equal(t, []any{isRevoked, want}, []any{rev > 0 && rev < endRev, string(ttl)}, lock)
+			}
+			for _, gone := range []string{"/online/a", ctl.SessionLease("s")} {
+				_, rev := v.Get(gone)
+				assert.Equal(t, int64(store.Missing), rev, gone)
+			}
+		})
 	}
 }

@@ -59,6 +59,9 @@ type usersSession struct {
 	created int64 // tells the session from a later one with the same name; 0 if unknown
 	label   string
 	files   []string
+
+	lease    string // the value of the session's ctl.SessionLease
+	leaseRev int64
 }
 
 // sessionsPlan has the sessions to end, by name.
@@ -144,7 +147,9 @@ func planSessions(ctx context.Context, inv *subcmd.Invocation, user string, rev 
 		name, isLease := strings.CutPrefix(f.Path, ctl.SessionLease(""))
 		if owner := plan[string(f.Value)]; owner != nil {
 			owner.files = append(owner.files, ctl.Linked(f.Path))
-		} else if isLease && plan[name] == nil && !others[name] && isOf(&f, user) {
+		} else if s := plan[name]; isLease && s != nil {
+			s.lease, s.leaseRev = string(f.Value), f.Rev
+		} else if isLease && !others[name] && isOf(&f, user) {
 			plan[name] = &usersSession{path: f.Path, created: f.Created, label: "a lease without a session"}
 		}
 	}

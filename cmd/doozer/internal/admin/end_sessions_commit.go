@@ -20,12 +20,13 @@ type ending struct {
 	onlyUnused bool // -unused
 	now        bool // -now
 
-	plan sessionsPlan
-	rev  int64 // the plan has the files that its sessions have got up to this revision
+	leases subcmd.Leases
+	plan   sessionsPlan
+	rev    int64 // the plan has the files that its sessions have got up to this revision
 }
 
 const (
-	// endedAtOnce is how many sessions end in one transaction. Each takes two steps.
+	// endedAtOnce is how many sessions end in one transaction. Each takes up to three steps.
 	endedAtOnce = client.MostSteps / 4
 	// maxConflicts is how many transactions in a row may fail because of other writes, before the command
 	// gives up.
@@ -33,13 +34,18 @@ const (
 )
 
 // carryOut ends the sessions, and waits until the cluster has deleted their files.
-func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) error {
+func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) (err error) {
+	if e.leases, err = inv.ReadLeases(ctx); err != nil {
+		return err
+	}
 	for todo, conflicts := slices.Collect(maps.Keys(e.plan)), 0; len(todo) > 0; {
 		if conflicts == maxConflicts {
 			return subcmd.Mismatchf("the tree changes too often: pause its busiest writer, or leave out -unused")
 		}
-		if err := e.readNewFiles(ctx, inv); err != nil {
-			return err
+		if e.onlyUnused {
+			if err := e.readNewFiles(ctx, inv); err != nil {
+				return err
+			}
 		}
 		rest, err := e.endFirst(ctx, inv, todo)
 		if err != nil {
@@ -94,44 +100,54 @@ func (e *ending) readNewFiles(ctx context.Context, inv *subcmd.Invocation) error
 // to be ended. A session that has ended meanwhile is left out, because another client may have taken its
 // name. With -unused, a session that has got a file is removed from the plan.
 func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []string) (rest []string, _ error) {
-	txn, n := new(client.Txn), 0
-	var revocation lockqueue.Revocation // of the first session; one with locks needs a transaction of its own
-	for ; n < min(len(todo), endedAtOnce) && len(revocation.Places()) == 0; n++ {
-		name, s := todo[n], e.plan[todo[n]]
-		if e.onlyUnused && len(s.files) > 0 {
+	txn, lot := new(client.Txn), todo[:min(len(todo), endedAtOnce)]
+	for i, name := range lot {
+		if s := e.plan[name]; e.onlyUnused && len(s.files) > 0 {
 			inv.Report("the session %s stays, because it has got the file %s meanwhile", name, s.files[0])
 			delete(e.plan, name)
-			return slices.Delete(todo, n, n+1), nil
+			return slices.Delete(todo, i, i+1), nil
 		}
-		if !e.now {
-			r, err := inv.PlanRevocation(ctx, name, s.files)
-			if err != nil {
-				return nil, err
-			}
-			if n > 0 && len(r.Places()) > 0 {
-				break
-			}
-			revocation = r
-		}
-		s.addEnd(txn)
+		e.plan[name].addEnd(txn)
 	}
 	if e.onlyUnused {
 		// No step can require that a session has no file, because a new file changes nothing else of its
 		// session. So the transaction requires that no file at all was written since e.rev.
 		txn.CompareRange(client.Range{Dir: "/"}, client.Revision, client.Less|client.Equal, e.rev)
 	}
+	revocations := e.listRevocations(lot)
+	for _, r := range revocations {
+		subcmd.AddRevocation(txn, r)
+	}
 
-	_, err := inv.Writer().Commit(ctx, subcmd.AddRevocation(txn, revocation))
+	_, err := inv.Writer().Commit(ctx, txn)
 	switch step, hasStep := client.FailedStep(err); {
 	case err == nil:
-		inv.ReportRevocation(revocation)
-		return todo[n:], nil
+		for _, r := range revocations {
+			inv.ReportRevocation(r, e.plan[r.Session].files)
+		}
+		return todo[len(lot):], nil
 	case !hasStep || !errors.Is(err, client.ErrRevMismatch):
 		return nil, err
-	case step/2 < n:
+	case step/2 < len(lot):
 		return slices.Delete(todo, step/2, step/2+1), nil
+	case e.onlyUnused:
+		return todo, nil
+	default: // the session has set a lock-delay
+		name := revocations[step-2*len(lot)].Session
+		lease, rev, err := inv.Client.Get(ctx, ctl.SessionLease(name))
+		e.plan[name].lease, e.plan[name].leaseRev = string(lease), rev
+		return todo, err
 	}
-	return todo, nil
+}
+
+// listRevocations returns the revocations of those sessions that can have locks which must outlast them.
+func (e *ending) listRevocations(sessions []string) (list []lockqueue.Revocation) {
+	for _, name := range sessions {
+		if s := e.plan[name]; !e.now && !e.onlyUnused && store.IsSession(s.path) {
+			list = append(list, e.leases.Revocation(name, s.lease, s.leaseRev))
+		}
+	}
+	return list
 }
 
 // addEnd adds the two steps that end the session. They fail if it has ended meanwhile.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -159,6 +160,9 @@ func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev in
 		err = inv.RevokeSession(ctx, path, rev)
 	} else {
 		err = inv.Writer().Del(ctx, path, rev)
+	}
+	if err == nil && store.IsSession(path) && now {
+		return inv.FreeLocks(ctx, strings.TrimPrefix(path, ctl.Sessions+"/"))
 	}
 	if errors.Is(err, client.ErrIsDir) {
 		return fmt.Errorf("%w: deldir deletes a directory", err)

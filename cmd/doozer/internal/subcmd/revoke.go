@@ -5,14 +5,13 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"path"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // NowFlag adds the flag of the verbs that can end a session, which skips the lockqueue.Revocation.
@@ -24,86 +23,95 @@ func NowFlag(fs *flag.FlagSet) *bool {
 // once their holder has had time to stop.
 func (inv *Invocation) RevokeSession(ctx context.Context, file string, rev int64) error {
 	session := path.Base(file)
+	places, err := inv.readPlaces(ctx, session)
+	if err != nil {
+		return err
+	}
 	for attempt := 1; ; attempt++ {
-		files, err := inv.filesOfSession(ctx, session)
-		if err != nil {
+		leases, leasesErr := inv.ReadLeases(ctx)
+		own, ownRev, err := inv.Client.Get(ctx, ctl.SessionLease(session))
+		if err := cmp.Or(leasesErr, err); err != nil {
 			return err
-		}
-		r, err := inv.PlanRevocation(ctx, session, files)
-		if err != nil {
-			return err
-		}
-		if len(r.Places()) == 0 {
-			return inv.Writer().Del(ctx, file, rev)
 		}
 
 		const existsStep, delStep = 0, 1
-		txn := new(client.Txn).Check(file, client.Clobber).Del(file, rev)
-		_, err = inv.Writer().Commit(ctx, AddRevocation(txn, r))
+		r := leases.Revocation(session, string(own), ownRev)
+		_, err = inv.Writer().Commit(ctx, AddRevocation(new(client.Txn).Check(file, client.Clobber).Del(file, rev), r))
 		switch step, hasStep := client.FailedStep(err); {
 		case err == nil:
-			inv.ReportRevocation(r)
+			inv.ReportRevocation(r, places)
 			return nil
-		case !hasStep, !errors.Is(err, client.ErrRevMismatch), step == delStep, attempt == Attempts:
+		case hasStep && step == existsStep && rev <= 0 && errors.Is(err, client.ErrRevMismatch):
+			return nil
+		case !hasStep, !errors.Is(err, client.ErrRevMismatch), step <= delStep, attempt == Attempts:
 			return NameRequest("del "+file, err)
-		case step == existsStep:
-			return nil
 		}
 	}
 }
 
-// filesOfSession returns the files that belong to a session, as far as the user may read them.
-func (inv *Invocation) filesOfSession(ctx context.Context, session string) (files []string, _ error) {
+// FreeLocks deletes the places that an ended session has in the queues of locks, such as those that an earlier
+// revocation has left.
+func (inv *Invocation) FreeLocks(ctx context.Context, session string) error {
+	places, err := inv.readPlaces(ctx, session)
+	if err != nil {
+		return err
+	}
+	for _, place := range places {
+		if err := inv.Writer().Del(ctx, place, client.Clobber); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPlaces returns the places of a session in the queues of locks, as far as the user may read them. The link
+// of such a place names the session, or has the TTL of its revocation.
+func (inv *Invocation) readPlaces(ctx context.Context, session string) (places []string, _ error) {
 	for link, err := range inv.Client.Walk(ctx, ctl.Links+"/**") {
 		if err != nil {
 			return nil, err
 		}
-		if string(link.Value) == session {
-			files = append(files, ctl.Linked(link.Path))
+		_, hasTTL := ctl.ParseLifetime(string(link.Value))
+		if file := ctl.Linked(link.Path); ctl.LockOf(file, session) != "" && (hasTTL || string(link.Value) == session) {
+			places = append(places, file)
 		}
 	}
-	return files, nil
+	return places, nil
 }
 
-// PlanRevocation returns the revocation of a session that has some files. It reads the session's lease
-// only if one of the files is a place in a queue.
-func (inv *Invocation) PlanRevocation(ctx context.Context, session string, files []string) (lockqueue.Revocation, error) {
-	const otherSteps = 3 // the check and the deletion of the session, and the check of its lease
-	r := lockqueue.Revocation{Session: session, Files: files}
-	switch places := len(r.Places()); {
-	case places == 0:
-		return r, nil
-	case places > client.MostSteps-otherSteps:
-		return r, UsageError(fmt.Sprintf("the session %s has %d locks, too many for one transaction: "+
-			"stop its program, and add -now", session, places))
-	}
+// Leases has the cluster's settings that decide how long a session lives.
+type Leases struct {
+	common                time.Duration
+	commonRev, plannedRev int64
+}
 
-	own, ownRev, ownErr := inv.Client.Get(ctx, ctl.SessionLease(session))
+// ReadLeases reads the cluster's lease, and whether an outage is planned.
+func (inv *Invocation) ReadLeases(ctx context.Context) (Leases, error) {
 	common, commonRev, commonErr := inv.Client.Get(ctx, ctl.Lease)
 	_, plannedRev, plannedErr := inv.Client.Get(ctx, ctl.Planned)
-	r.Lease, r.LeaseRev = proto.Lease(common), ownRev
-	if lease, hasOwn := ctl.ParseLifetime(string(own)); hasOwn {
-		r.Lease = ctl.OwnLease(lease, commonRev, plannedRev)
-	}
-	return r, cmp.Or(ownErr, commonErr, plannedErr)
+	return Leases{proto.Lease(common), commonRev, plannedRev}, cmp.Or(commonErr, plannedErr)
 }
 
-// AddRevocation adds the steps of r to a transaction that deletes its session, and returns the transaction.
+// Revocation returns the revocation of a session whose ctl.SessionLease has the value own and the revision ownRev.
+func (l Leases) Revocation(session, own string, ownRev int64) lockqueue.Revocation {
+	r := lockqueue.Revocation{Session: session, Lease: l.common, LeaseRev: ownRev}
+	if lease, hasOwn := ctl.ParseLifetime(own); hasOwn {
+		r.Lease = ctl.OwnLease(lease, l.commonRev, l.plannedRev)
+	}
+	return r
+}
+
+// AddRevocation adds the step of r to a transaction that deletes its session, and returns the transaction.
 func AddRevocation(txn *client.Txn, r lockqueue.Revocation) *client.Txn {
-	for _, s := range r.Steps() {
-		if s.Kind == store.Check {
-			txn.Check(s.Path, s.Rev)
-		} else {
-			txn.Set(s.Path, s.Rev, s.Value)
-		}
-	}
-	return txn
+	s := r.Step()
+	return txn.Set(s.Path, s.Rev, s.Value)
 }
 
-// ReportRevocation tells the user when the locks of a revoked session pass on.
-func (inv *Invocation) ReportRevocation(r lockqueue.Revocation) {
-	for _, place := range r.Places() {
-		inv.Report("the session leaves the lock %s within %v; if its program has stopped: doozer rm -f %s",
-			path.Dir(place), r.TTL(), place)
+// ReportRevocation tells the user when the locks among the files of a revoked session pass on.
+func (inv *Invocation) ReportRevocation(r lockqueue.Revocation, files []string) {
+	for _, file := range files {
+		if lock := ctl.LockOf(file, r.Session); lock != "" {
+			inv.Report("the session leaves the lock %s within %v; if its program has stopped: doozer rm -f %s", lock, r.TTL(), file)
+		}
 	}
 }

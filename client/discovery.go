@@ -3,13 +3,19 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/meta/services"
 )
+
+// ErrNoInstance means that [Discovery.Pick] has no instance to choose from.
+var ErrNoInstance = errors.New("no active instance")
 
 // Instance is one server of a service, as its registered value describes it: an address, or JSON with
 // the keys that doc/services.md lists.
@@ -36,9 +42,14 @@ type Instance struct {
 type Discovery struct{ mirror *CheckedMirror[instanceLists] }
 
 // instanceLists are the instances of one state of a service.
-type instanceLists struct{ all, active []Instance }
+type instanceLists struct {
+	all, active []Instance
+	// Each active instance has as many tickets as its weight. Those of active[i] are the numbers from
+	// bounds[i] to bounds[i+1]-1.
+	bounds []int64
+}
 
-// Discover follows the servers that are registered in a directory, such as /services/web, until ctx ends
+// Discover follows the servers of a service, such as "web" or its directory "/services/web", until ctx ends
 // or Close is called. The list is complete when Discover returns, and can be empty.
 func (c *Client) Discover(ctx context.Context, service string) (*Discovery, error) {
 	glob, err := serviceGlob(service)
@@ -69,9 +80,57 @@ func (cfg Config) SavedDiscovery(ctx context.Context, uri, service string, saved
 // serviceGlob returns the glob of a service's instances.
 func serviceGlob(service string) (string, error) {
 	if service == "" || hasWildcard(service) {
-		return "", fmt.Errorf("discover %q: %w: name the service's directory, such as /services/web", service, ErrBadPath)
+		return "", fmt.Errorf("discover %q: %w: name a service, such as web or /services/web", service, ErrBadPath)
 	}
-	return strings.TrimSuffix(service, "/") + "/*", nil
+	return services.Dir(service) + "/*", nil
+}
+
+// Pick returns one of the active instances at random, in proportion to their weights. Call it for each
+// request: its cost is logarithmic in the number of instances. To retry a request at another server, pass
+// the instances that have failed. The error is [ErrNoInstance] if no active instance is left.
+func (d *Discovery) Pick(except ...Instance) (Instance, error) {
+	in, ok := d.mirror.Value().pick(rand.Int64N, except)
+	if ok {
+		return in, nil
+	}
+	err := fmt.Errorf("pick %s: %w", path.Dir(d.mirror.glob), ErrNoInstance)
+	if problem := d.Problem(); problem != nil {
+		err = fmt.Errorf("%w (%v)", err, problem)
+	}
+	return Instance{}, err
+}
+
+// pick returns the active instance that has a drawn ticket. draw returns a number from 0 to n-1. The
+// tickets of the instances in except take no part.
+func (l instanceLists) pick(draw func(n int64) int64, except []Instance) (Instance, bool) {
+	if len(l.active) == 0 {
+		return Instance{}, false
+	}
+	var skipped []int
+	byName := func(in Instance, name string) int { return strings.Compare(in.Name, name) }
+	for _, in := range except {
+		if i, isActive := slices.BinarySearchFunc(l.active, in.Name, byName); isActive {
+			skipped = append(skipped, i)
+		}
+	}
+	slices.Sort(skipped)
+	skipped = slices.Compact(skipped)
+
+	tickets := l.bounds[len(l.active)]
+	for _, i := range skipped {
+		tickets -= l.bounds[i+1] - l.bounds[i]
+	}
+	if tickets == 0 {
+		return Instance{}, false
+	}
+	ticket := draw(tickets)
+	for _, i := range skipped {
+		if ticket >= l.bounds[i] {
+			ticket += l.bounds[i+1] - l.bounds[i]
+		}
+	}
+	next, _ := slices.BinarySearch(l.bounds, ticket+1)
+	return l.active[next-1], true
 }
 
 // Active returns the instances that should get requests, in byte order of their names.
@@ -164,9 +223,12 @@ func markStandbys(usable []parsedInstance) (lists instanceLists) {
 	for _, in := range usable {
 		best = min(best, in.rank)
 	}
+	lists.bounds = []int64{0}
 	for _, in := range usable {
 		in.Standby = in.rank > best
 		if lists.all = append(lists.all, in.Instance); !in.Standby {
+			// If an active instance has weight 0, all have, and they get equal shares.
+			lists.bounds = append(lists.bounds, lists.bounds[len(lists.active)]+int64(max(in.Weight, 1)))
 			lists.active = append(lists.active, in.Instance)
 		}
 	}

@@ -3,10 +3,13 @@ package client
 import (
 	"encoding/hex"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,11 +31,17 @@ type instanceCases struct {
 		Files            map[string]string
 		Active, Standbys []string
 	}
+	Picks []struct {
+		Case    string
+		Files   map[string]string
+		Except  []string
+		Tickets []string // the instance that each possible draw gives
+	}
 }
 
 func readInstanceCases(t *testing.T) (cases instanceCases) {
 	assert.Equal(t, nil, json.Unmarshal(require.Value(os.ReadFile("testdata/instances.json"))(t), &cases))
-	assert.T(t, len(cases.Values) > 0 && len(cases.Services) > 0)
+	assert.T(t, len(cases.Values) > 0 && len(cases.Services) > 0 && len(cases.Picks) > 0)
 	return cases
 }
 
@@ -120,5 +129,40 @@ func TestDiscoveryStartsFromSavedCopy(t *testing.T) {
 		assert.Equal(t, "10.0.0.1:80", d.Active()[0].Address)
 		assert.T(t, strings.Contains(d.Problem().Error(), "saved copy"), d.Problem())
 		require.Contains(t, takeLog(), "a mirror starts with its saved copy")
+	})
+}
+
+func TestPickFollowsWeights(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		c := n.pinnedClient(t)
+		for i, want := range readInstanceCases(t).Picks {
+			service := fmt.Sprint("s", i)
+			for name, value := range want.Files {
+				r := require.Value(c.Register(t.Context(), service, name, []byte(value)))(t)
+				defer r.Close(t.Context())
+				assert.Equal(t, value, fileValue(n, "/services/"+service+"/"+name))
+			}
+			d := require.Value(c.Discover(t.Context(), service))(t)
+			defer d.Close()
+			var except []Instance
+			for _, name := range want.Except {
+				except = append(except, Instance{Name: name})
+			}
+
+			for ticket, name := range want.Tickets {
+				in, _ := d.mirror.Value().pick(func(n int64) int64 {
+					assert.Equal(t, len(want.Tickets), int(n), want.Case)
+					return int64(ticket)
+				}, except)
+				assert.Equal(t, name, in.Name, want.Case)
+			}
+			if in, err := d.Pick(except...); len(want.Tickets) > 0 {
+				assert.T(t, err == nil && slices.Contains(want.Tickets, in.Name), want.Case, in, err)
+			} else {
+				assert.T(t, errors.Is(err, ErrNoInstance), want.Case, err)
+				require.Contains(t, err.Error(), "/services/"+service)
+			}
+		}
 	})
 }

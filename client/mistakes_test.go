@@ -127,11 +127,11 @@ var slips = map[string]slip{
 	"Discover of an instance": {"file=/services/web/a", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services/web/a"))
 	}},
-	"Discover of a glob": {"name the service's directory", func(ctx context.Context, c *Client) error {
+	"Discover of a glob": {"name a service", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services/web/*"))
 	}},
-	"Discover of a short name": {`must begin with "/"`, func(ctx context.Context, c *Client) error {
-		return errorOf(c.Discover(ctx, "web"))
+	"Discover of a relative path": {`must begin with "/"`, func(ctx context.Context, c *Client) error {
+		return errorOf(c.Discover(ctx, "services/web"))
 	}},
 	"Discover finds an unusable value": {"all addresses", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services/bad"))
@@ -164,9 +164,9 @@ var slips = map[string]slip{
 		<-first.Done()
 		return errors.Join(err, first.Close(ctx), second.Close(ctx))
 	}},
-	"RegisterInBackground a short name": {`must begin with \"/\"`, func(ctx context.Context, c *Client) error {
+	"RegisterInBackground a relative path": {`must begin with \"/\"`, func(ctx context.Context, c *Client) error {
 		cfg := Config{DialContext: c.conns.cfg.DialContext, mistakes: c.conns.cfg.mistakes}
-		r, err := cfg.RegisterInBackground(c.Addr(), "web", "a", []byte("a"), HealthCheck{})
+		r, err := cfg.RegisterInBackground(c.Addr(), "services/web", "a", []byte("a"), HealthCheck{})
 		<-r.Done()
 		return errors.Join(err, r.Close(ctx))
 	}},

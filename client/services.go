@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // ErrReplaced means that another program has registered under the same id.
@@ -48,9 +49,9 @@ type Registration struct {
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until Close is
-// called, or until the client or the program ends. service is a directory, such as /services/web. The
-// file stays during an outage of the cluster. If the cluster ends the session, or the file is deleted,
-// Register creates it again as soon as a node can be reached.
+// called, or until the client or the program ends. service is a directory, such as /services/web, or
+// the name of one in /services. The file stays during an outage of the cluster. If the cluster ends the
+// session, or the file is deleted, Register creates it again as soon as a node can be reached.
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
 // its old session. The previous registration ends with [ErrReplaced]. Config.NoReplace prevents that.
@@ -85,10 +86,11 @@ func (c *Client) register(
 func newRegistration(
 	ctx context.Context, log *mistakeLog, service, id string, value []byte, check HealthCheck,
 ) *Registration {
+	service = services.Dir(service)
 	log.checkInstanceID(service, id)
 	log.checkUnit("HealthCheck.Interval", check.Interval)
 	log.checkUnit("HealthCheck.Timeout", check.Timeout)
-	path := strings.TrimSuffix(service, "/") + "/" + id
+	path := service + "/" + id
 	r := &Registration{
 		paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: log,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
@@ -400,7 +402,7 @@ type Service struct {
 //
 // The values are not parsed. To send requests to the servers, use [Client.Discover].
 func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Service, error] {
-	service = strings.TrimSuffix(service, "/")
+	service = services.Dir(service)
 	return func(yield func([]Service, error) bool) {
 		for v, err := range c.views(ctx, service+"/*", isTooLate) {
 			if err != nil {

@@ -29,7 +29,8 @@ func TestPrometheusSD(t *testing.T) {
 		"?service=db": `{"targets":["db1"],"labels":{"__meta_doozer_instance":"1","__meta_doozer_service":"db"}}`,
 		"?dir=/other": `{"targets":["10.0.0.9:80"],"labels":{"__meta_doozer_instance":"a","__meta_doozer_service":"web"}},` +
 			`{"targets":["[2001:db8::1]"],"labels":{"__meta_doozer_instance":"b","__meta_doozer_service":"web"}}`,
-		"?service=no": "",
+		"?service=no":           "",
+		"?service=/services/db": `{"targets":["db1"],"labels":{"__meta_doozer_instance":"1","__meta_doozer_service":"db"}}`,
 	} {
 		resp := get(t, url+query)
 		// Prometheus takes no other

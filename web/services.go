@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"strings"
 	"time"
 
@@ -39,7 +40,7 @@ func (rq *request) serveServices() error {
 	dir, tag, local := services.DefaultDir, q.values.Get("tag"), q.flag("local")
 	wantsGone := q.flag("gone")
 	if service := q.values.Get("service"); service != "" {
-		dir += "/" + service
+		dir += "/" + strings.TrimPrefix(strings.TrimSuffix(service, "/"), dir+"/")
 	}
 	if err := store.CheckPath(dir); err != nil {
 		q.fail("service: %v", err)
@@ -153,6 +154,9 @@ type targetGroup struct {
 func (rq *request) servePrometheusSD() error {
 	q := rq.parseQuery("dir", "service")
 	dir, service := cmp.Or(q.values.Get("dir"), services.DefaultDir), q.values.Get("service")
+	if service = strings.TrimSuffix(service, "/"); strings.HasPrefix(service, "/") {
+		dir, service = path.Dir(service), path.Base(service)
+	}
 	if _, err := services.Glob(dir); err != nil {
 		q.fail("dir: %v", err)
 	}

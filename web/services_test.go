@@ -58,6 +58,7 @@ func TestListServices(t *testing.T) {
 	)
 	for query, want := range map[string]string{
 		"": db + "," + a + "," + b, "?service=web&local=1": a + "," + b, "?tag=EU": a, "?service=db&tag=eu": "",
+		"?service=/services/web": a + "," + b,
 	} {
 		assert.Equal(t, "["+want+"]", list(query), query)
 	}

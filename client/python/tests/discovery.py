@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import logging
 import os
@@ -65,6 +66,25 @@ def check_standbys(db: doozer.Client) -> None:
             assert names(service.instances) == sorted(case["active"] + case["standbys"]), case
 
 
+def check_picks(db: doozer.Client) -> None:
+    """Each possible draw gives the instance in the table. A short name stands for a directory in /services."""
+    for i, case in enumerate(TABLE["picks"]):
+        servers = [db.register(f"s{i}", name, value) for name, value in case["files"].items()]
+        assert [server.path for server in servers] == [f"/services/s{i}/{name}" for name in case["files"]]
+        with db.discover(f"s{i}") as service:
+            by_name = {instance.name: instance for instance in service.instances}
+            excluded = [by_name[name] for name in case["except"]]
+            for ticket, name in enumerate(case["tickets"]):
+                with mock.patch.object(_service._random, "randrange", return_value=ticket) as draw:
+                    assert service.pick(*excluded).name == name, case
+                draw.assert_called_once_with(len(case["tickets"]))
+            if not case["tickets"]:
+                why = error_of(functools.partial(service.pick, *excluded))
+                assert isinstance(why, doozer.NoInstance) and f"/services/s{i} " in str(why), case
+        for server in servers:
+            server.close()
+
+
 def check_updates(db: doozer.Client) -> None:
     """A loop gets the latest list, each value is parsed once, and close ends the loop."""
     with mock.patch.object(_service, "parse_instance", wraps=_instance.parse_instance) as parse, db.discover("/www") as service:
@@ -115,6 +135,7 @@ logging.getLogger("doozer").addHandler(LOG)
 with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as folder:
     check_values(client)
     check_standbys(client)
+    check_picks(client)
     check_updates(client)
     check_saved_copy(client, folder + "/copy")
     if "ON_LOOP" not in globals():

@@ -99,7 +99,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "idle Lock.wait_lost": (lambda t: t.session().lock(t.queue), lambda _, lock: other.delete(lock.check["path"]) and lock.wait_lost()),
 }
 WITHOUT_REQUEST = """Client.from_file Session.wait_change Session.wait_lost Watch.close Watch.aclose
-    Mirror.changes Mirror.close Mirror.get Mirror.items Mirror.keys Mirror.values Service.close Service.updates"""
+    Mirror.changes Mirror.close Mirror.get Mirror.items Mirror.keys Mirror.values Service.close Service.pick Service.updates"""
 
 
 def check_coverage() -> None:

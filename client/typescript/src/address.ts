@@ -26,6 +26,9 @@ const ipv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const label = /^[a-z\d](?:[\w-]{0,61}[a-z\d])?$/;
 const jsonNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 
+/** Returns the directory of a service. A name without a slash, such as "www", stands for a directory in /services. */
+export const directoryOf = (service: string): string => (typeof service === "string" && /^[^/]+\/?$/.test(service) ? services + service : service);
+
 /**
  * Parses a registered value: an IP address or a host name, with or without a port, or a JSON object. Throws an error that says why the
  * value is unusable.

@@ -1,4 +1,5 @@
 import type { CallOptions } from "./abort.js";
+import { directoryOf } from "./address.js";
 import type { Answer } from "./answer.js";
 import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
@@ -249,16 +250,17 @@ export class Client {
     checkOptions(options, "background: true");
     warnOfOptions("register", options, ["background", "signal"]);
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
-    checkPath(service);
-    warnOfInstanceName(service, name);
+    const dir = directoryOf(service);
+    checkPath(dir);
+    warnOfInstanceName(dir, name);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
-    const path = service.replace(/\/$/, "") + "/" + name;
+    const path = dir.replace(/\/$/, "") + "/" + name;
     return this.nodes.closers.whileOpening((signal) => Registration.begin(this, path, encode(value), check, options.background, signal), options.signal);
   }
 
   /**
-   * Returns the servers that are registered in a directory such as "/services/www", and follows their changes. Close the result when it
+   * Returns the servers of a service, such as "www" or its directory "/services/www", and follows their changes. Close the result when it
    * is no longer needed. With the option `save`, the program can start while the cluster is down.
    */
   discover(service: string, options: DiscoverOptions = {}): Promise<Service> {

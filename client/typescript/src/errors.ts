@@ -27,6 +27,8 @@ export class Denied extends DoozerError {
   /** The cluster that has refused the secret, by its id before any recovery, or "" if that is unknown. */
   cluster = "";
 }
+/** A service has no active instance to pick. */
+export class NoInstance extends DoozerError {}
 /** Another session has the lock. */
 export class Locked extends DoozerError {}
 /** No node could do it in time. Nothing was written. */
@@ -58,7 +60,7 @@ export class OutcomeUnknown extends DoozerError {}
 export class SessionLost extends DoozerError {}
 
 /** A minifier renames classes, but keeps these keys. */
-const byName: Record<string, unknown> = { DoozerError, NotFound, Mismatch, TooLate, Denied, Locked, Unavailable, OldCopy, Rejected, OutcomeUnknown, SessionLost };
+const byName: Record<string, unknown> = { DoozerError, NotFound, NoInstance, Mismatch, TooLate, Denied, Locked, Unavailable, OldCopy, Rejected, OutcomeUnknown, SessionLost };
 brandClasses(byName);
 
 const byStatus = new Map<number, typeof DoozerError>([

@@ -1,7 +1,7 @@
 // Service discovery: a mirror of a service's directory. The values are parsed by the same rules as for Doozer's DNS server and templates.
 import type { CallOptions } from "./abort.js";
-import { type Endpoint, parseEndpoint, rankOf } from "./address.js";
-import { DoozerError, errorOf } from "./errors.js";
+import { directoryOf, type Endpoint, parseEndpoint, rankOf } from "./address.js";
+import { DoozerError, errorOf, NoInstance } from "./errors.js";
 import type { Entry, File } from "./files.js";
 import { Mirror, type MirrorOptions, type View } from "./mirror.js";
 import { checkPath } from "./nodes.js";
@@ -31,6 +31,36 @@ export interface Instance extends Endpoint {
 interface Listing {
   instances: readonly Instance[];
   active: readonly Instance[];
+  /** Each active instance has as many tickets as its weight. Those of `active[i]` are the numbers from `bounds[i]` to `bounds[i + 1] - 1`. */
+  bounds: readonly number[];
+  /** The index in `active`, by name. */
+  places: ReadonlyMap<string, number>;
+}
+
+/** Returns the listing of instances whose standbys are marked. */
+function listingOf(instances: Instance[]): Listing {
+  const active = instances.filter(({ standby }) => !standby);
+  const bounds = [0];
+  for (const { weight } of active) bounds.push(bounds.at(-1)! + (weight || 1)); // If an active instance has weight 0, all have.
+  return { instances: Object.freeze(instances), active: Object.freeze(active), bounds, places: new Map(active.map(({ name }, at) => [name, at])) };
+}
+
+/** Returns the active instance that has a drawn ticket, or undefined. `chance` is at least 0, and less than 1. */
+function pickFrom({ active, bounds, places }: Listing, chance: number, except: Instance[]): Instance | undefined {
+  const skipped = [...new Set(except.flatMap(({ name }) => places.get(name) ?? []))].sort((a, b) => a - b);
+  const ticketsOf = (at: number) => bounds[at + 1]! - bounds[at]!;
+  const count = skipped.reduce((left, at) => left - ticketsOf(at), bounds.at(-1)!);
+  if (count === 0) return undefined;
+  let ticket = Math.floor(chance * count);
+  for (const at of skipped) if (ticket >= bounds[at]!) ticket += ticketsOf(at);
+
+  let [low, high] = [0, active.length]; // bounds[low] <= ticket < bounds[high]
+  while (high - low > 1) {
+    const middle = (low + high) >> 1;
+    if (bounds[middle]! <= ticket) low = middle;
+    else high = middle;
+  }
+  return active[low];
 }
 
 /** An instance's file, with the instance that was parsed from it. */
@@ -58,13 +88,11 @@ export class Service {
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
     checkOptions(options, 'save: "www.json"');
     warnOfOptions("discover", options, ["save", "wait", "signal"]);
-    if (typeof service === "string" && /^[\w.-]+$/.test(service)) {
-      throw errorOf(400, "BAD_PATH", `a service is a directory, as in "/services/${service}"`);
-    }
-    checkPath(service);
+    const dir = directoryOf(service);
+    checkPath(dir);
     if (/[*?]/.test(service)) throw errorOf(400, "BAD_PATH", `"${service}" is a glob, but a service is a directory, as in "/services/www"`);
 
-    const path = service.replace(/\/$/, "");
+    const path = dir.replace(/\/$/, "");
     const parser = new Parser(path);
     const mirrorOptions = { save: options.save, ...(options.wait !== undefined && { wait: options.wait }), check: (view: View) => parser.parse(view) };
     const mirror = await client.nodes.closers.whileOpening(async (signal) => {
@@ -88,6 +116,17 @@ export class Service {
   /** The instances that should get requests: all but the standbys. */
   get active(): readonly Instance[] {
     return this.mirror.value.active;
+  }
+
+  /**
+   * Returns one of the active instances at random, in proportion to their weights, or throws `NoInstance`. Call it for each request: its
+   * cost is logarithmic in the number of instances. To retry a request at another server, pass the instances that have failed.
+   */
+  pick(...except: Instance[]): Instance {
+    if (except.some((instance) => typeof instance?.name !== "string")) throw new TypeError("pick takes the instances to leave out, as in pick(...failed)");
+    const picked = pickFrom(this.mirror.value, Math.random(), except);
+    if (picked) return picked;
+    throw new NoInstance(`${this.path} has no active instance${this.problem ? ` (${this.problem.message})` : ""}`);
   }
 
   /**
@@ -129,7 +168,7 @@ export class Service {
 /** Turns the states of a service's mirror into listings. It parses only the files that have changed. */
 class Parser {
   /** The listing of the mirror's latest state. It stays the same object while the instances stay the same. */
-  listing: Listing = { instances: Object.freeze([]), active: Object.freeze([]) };
+  listing = listingOf([]);
 
   private known = new Map<string, Parsed>(); // the files of the latest state, by path, in the order of their names
 
@@ -150,7 +189,7 @@ class Parser {
     }
     const before = this.listing.instances;
     if (instances.length !== before.length || instances.some((instance, at) => instance !== before[at])) {
-      this.listing = { instances: Object.freeze(instances), active: Object.freeze(instances.filter(({ standby }) => !standby)) };
+      this.listing = listingOf(instances);
     }
     return this.listing;
   }

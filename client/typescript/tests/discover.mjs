@@ -1,7 +1,7 @@
 // Checks `Client.discover`. The arguments are the table of instances and a node.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { Client, del, OldCopy, put } from "doozer-client";
+import { Client, del, NoInstance, OldCopy, put } from "doozer-client";
 
 const table = JSON.parse(readFileSync(process.argv[2], "utf8"));
 const db = new Client(process.argv[3], { timeout: 60_000 });
@@ -30,6 +30,23 @@ async function findsStandbys() {
     assert.deepEqual(names(service.active), active, name);
     assert.deepEqual(names(service.instances.filter(({ standby }) => standby)), standbys, name);
     assert.deepEqual(names(service.instances), [...active, ...standbys].sort(), name);
+  }
+}
+
+async function picksByWeight() {
+  const random = Math.random;
+  for (const [at, { case: name, files, except, tickets }] of table.picks.entries()) {
+    for (const [file, value] of Object.entries(files)) assert.equal((await db.register(`p${at}`, file, value)).path, `/services/p${at}/${file}`);
+    const service = await db.discover(`p${at}`);
+    const failed = except.map((file) => service.instances.find((instance) => instance.name === file));
+    for (const [ticket, want] of tickets.entries()) {
+      for (const part of [0.01, 0.99]) {
+        Math.random = () => (ticket + part) / tickets.length;
+        assert.equal(service.pick(...failed).name, want, name);
+      }
+    }
+    Math.random = random;
+    if (tickets.length === 0) assert.throws(() => service.pick(...failed), (why) => why instanceof NoInstance && why.message.includes(`/services/p${at} `));
   }
 }
 
@@ -90,7 +107,7 @@ async function startsWithSavedCopy() {
   assert.deepEqual([service.problem, service.age], [undefined, 0]);
 }
 
-for (const test of [parsesTheTable, findsStandbys, followsChanges, endsItsLoops, startsWithSavedCopy]) {
+for (const test of [parsesTheTable, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy]) {
   warnings.length = 0;
   await test();
   await db.close();

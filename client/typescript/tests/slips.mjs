@@ -47,7 +47,8 @@ const errors = [
   [() => db.mirror(""), /glob is empty/],
   [() => db.mirror({ save: "copy" }), /takes a glob first/],
   [() => mirror.get("a"), /does not begin with a slash/],
-  [() => db.discover("www"), /"\/services\/www"/],
+  [() => db.discover("services/www"), /"\/services\/www"/],
+  [() => service.pick([]), /instances to leave out/],
   [() => db.discover("/services/www/*"), /is a glob/],
   [() => db.discover("/services/www/a"), /is a file/],
   [() => db.discover(), /a path is a string/],
@@ -56,7 +57,7 @@ const errors = [
   [() => session.lock("job"), /does not begin with a slash/],
   [() => session.lock("/jobs/*"), /bad path/],
   [() => session.set("id", ""), /does not begin with a slash/],
-  [() => db.register("www", "a", "a:1"), /does not begin with a slash/],
+  [() => db.register("services/www", "a", "a:1"), /does not begin with a slash/],
   [() => db.register("/services/x", "", "a:1"), /bad path/],
 
   // Values, and arguments in the wrong place

@@ -25,6 +25,16 @@ import (
 // DefaultDir is the directory of the services, unless a setting names another one.
 const DefaultDir = "/services"
 
+// Dir returns the directory of a service, without a final slash. service is that directory, or the name of
+// one in DefaultDir, such as "web". Dir does not check the path.
+func Dir(service string) string {
+	dir := strings.TrimSuffix(service, "/")
+	if dir != "" && !strings.Contains(dir, "/") {
+		return DefaultDir + "/" + dir
+	}
+	return dir
+}
+
 // Instance is one registered program of a service.
 type Instance struct {
 	Addr netip.Addr // invalid if Name is set

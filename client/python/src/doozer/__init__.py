@@ -12,7 +12,7 @@ A request goes to the first node that answers. All methods of Client can be call
     transactions   Client.commit with each Step: check, put, put_persistent, delete
     changes        Client.watch and follow; Watch, Change
     live copies    Client.mirror; Mirror, CheckedMirror, View, Difference
-    services       Client.register and discover; Registration, HealthCheck, Service, Instance
+    services       Client.register and discover; Registration, HealthCheck, Service, Instance, NoInstance
     locks          Client.session; Session.lock and semaphore; Lock, SessionState
     elections      Session.campaign, Client.leader and leaders; Leader
     errors         DoozerError: NotFound, Mismatch, Locked, Denied, TooLate, Unavailable, OutcomeUnknown, Rejected, SessionLost
@@ -40,6 +40,7 @@ from ._errors import (
     DoozerError,
     Locked,
     Mismatch,
+    NoInstance,
     NotFound,
     OutcomeUnknown,
     Rejected,
@@ -78,6 +79,7 @@ __all__ = [
     "Locked",
     "Mirror",
     "Mismatch",
+    "NoInstance",
     "NotFound",
     "OutcomeUnknown",
     "Registration",

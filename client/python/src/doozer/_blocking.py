@@ -181,7 +181,7 @@ class Client(RegisteringClient):
         return self.__open(lambda: (Mirror if check is None else CheckedMirror)(self, glob, save, wait, check))
 
     def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Service:
-        """Return the live list of the servers that are registered in a directory, such as /services/www.
+        """Return the live list of the servers of a service, such as "www" or its directory "/services/www".
 
         Use it in a with statement, or close it. It is a mirror of the directory, and save and wait work as in Client.mirror.
         """

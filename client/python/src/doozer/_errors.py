@@ -59,6 +59,10 @@ class Denied(DoozerError):
     cluster = ""  # that has refused the secret, by its id before any recovery; empty if unknown
 
 
+class NoInstance(DoozerError):
+    """A service has no active instance to pick."""
+
+
 class Locked(DoozerError):
     """Another session has the lock."""
 

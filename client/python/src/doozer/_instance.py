@@ -35,6 +35,11 @@ class Instance:
     rev: int  # the revision of the instance's file
 
 
+def directory_of(service: str) -> str:
+    """Return the directory of a service. A name without a slash, such as "www", stands for a directory in SERVICES."""
+    return SERVICES + service if isinstance(service, str) and re.fullmatch("[^/]+/?", service) else service
+
+
 def rank_of(instance: Instance) -> int:
     """Return a number that orders instances by priority, and within a priority puts those with weight 0 last.
 

@@ -13,9 +13,9 @@ from collections.abc import Sequence
 
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
+from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
 from ._health import HealthCheck, Monitor
-from ._instance import SERVICES, has_port, why_left_out
+from ._instance import SERVICES, directory_of, has_port, why_left_out
 from ._leftovers import note_holder
 from ._request import check_path
 from ._runtime import Flag, Job
@@ -39,8 +39,7 @@ MAX_NOTED_VALUE = 512  # the longest registered value, in bytes, that the note i
 
 def service_path(service: str, name: str) -> str:
     """Return the path of the file that lists a server."""
-    if isinstance(service, str) and not service.startswith("/"):
-        raise error_of(400, "BAD_PATH", f"{service!r} does not begin with a slash, as in {SERVICES + service!r}")
+    service = directory_of(service)
     check_path(service)
     if not isinstance(name, str):
         raise TypeError(f"the name of a server is str, not {type(name).__name__}")

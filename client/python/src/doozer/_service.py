@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
-from collections.abc import Iterable
+import itertools
+import random
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import NamedTuple
 
 from ._client import File
-from ._errors import OUTAGES, Denied, DoozerError, error_of
-from ._instance import SERVICES, Instance, parse_instance, rank_of
+from ._errors import OUTAGES, Denied, DoozerError, NoInstance, error_of
+from ._instance import SERVICES, Instance, directory_of, parse_instance, rank_of
 from ._mirror import BaseMirror, View
 from ._slips import warn_once
+
+_random = random.SystemRandom()  # Forked workers, and programs that seed the module random, must not all pick the same servers.
 
 
 def glob_of_service(service: str) -> str:
     """Return the glob of the files of a service, or raise an error if its path cannot be a directory."""
     if not isinstance(service, str):
-        raise TypeError(f"a service is the path of a directory, not {type(service).__name__}")
+        raise TypeError(f"a service is a name or the path of a directory, not {type(service).__name__}")
+    service = directory_of(service)
     if not service.startswith("/") or not service.strip("/") or "*" in service or "?" in service:
         raise error_of(400, "BAD_PATH", f"{service!r} is not the directory of a service, such as '{SERVICES}www'")
     return service.rstrip("/") + "/*"
@@ -28,6 +34,22 @@ class Instances(NamedTuple):
 
     listed: tuple[Instance, ...]
     active: tuple[Instance, ...]
+    # Each active instance has as many tickets as its weight. Those of active[i] are range(bounds[i], bounds[i + 1]).
+    bounds: tuple[int, ...]
+    places: dict[str, int]  # the index in active, by name
+
+    def pick(self, draw: Callable[[int], int], excluded: Iterable[Instance]) -> Instance | None:
+        """Return the active instance that has a drawn ticket, or None. draw(n) returns a number in range(n)."""
+        places = {self.places[instance.name] for instance in excluded if instance.name in self.places}
+        skipped = [range(self.bounds[i], self.bounds[i + 1]) for i in sorted(places)]
+        count = self.bounds[-1] - sum(map(len, skipped))
+        if not count:
+            return None
+        ticket = draw(count)
+        for tickets in skipped:
+            if ticket >= tickets.start:
+                ticket += len(tickets)
+        return self.active[bisect.bisect_right(self.bounds, ticket) - 1]
 
 
 def mark_standbys(instances: Iterable[Instance]) -> Instances:
@@ -35,7 +57,10 @@ def mark_standbys(instances: Iterable[Instance]) -> Instances:
     ranked = [(rank_of(instance), instance) for instance in instances]
     lowest = min((rank for rank, _ in ranked), default=0)
     listed = tuple(instance if rank == lowest else replace(instance, standby=True) for rank, instance in ranked)
-    return Instances(listed, tuple(instance for instance in listed if not instance.standby))
+    active = tuple(instance for instance in listed if not instance.standby)
+    # If an active instance has weight 0, all have, and they get equal shares.
+    bounds = (0, *itertools.accumulate(instance.weight or 1 for instance in active))
+    return Instances(listed, active, bounds, {instance.name: i for i, instance in enumerate(active)})
 
 
 class ServiceParser:
@@ -96,6 +121,18 @@ class BaseService:
     def active(self) -> list[Instance]:
         """The instances that should get requests, which are all except the standbys."""
         return list(self._state.active)
+
+    def pick(self, *excluded: Instance) -> Instance:
+        """Return one of the active instances at random, in proportion to their weights, or raise NoInstance.
+
+        Call it for each request: it reads from memory, and its cost is logarithmic in the number of instances. To retry a request at
+        another server, pass the instances that have failed.
+        """
+        if not all(isinstance(instance, Instance) for instance in excluded):
+            raise TypeError("pick takes the instances to leave out, as in pick(*failed)")
+        if picked := self._state.pick(_random.randrange, excluded):
+            return picked
+        raise NoInstance(f"{self._mirror._glob.removesuffix('/*')} has no active instance") from self.problem
 
     @property
     def problem(self) -> DoozerError | None:

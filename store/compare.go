@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+
+	"github.com/ha/doozer/internal/sys/work"
 )
 
 // Property is what a step compares.
@@ -71,8 +73,12 @@ func (s *Step) holds(v View) (holds bool) {
 func (s *Step) holdsFor(f *version) bool {
 	var number int64
 	switch {
+	case s.Of == Value && !f.isFile():
+		return false
 	case s.Of == Value:
-		return f.isFile() && s.Is.includes(bytes.Compare(f.record().value(), s.Value))
+		value := f.record().value()
+		work.Count(work.Bytes(min(len(value), len(s.Value))))
+		return s.Is.includes(bytes.Compare(value, s.Value))
 	case !f.isFile():
 	case s.Of == Rev:
 		number = f.seqn

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -79,6 +80,7 @@ func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path st
 	later, h := v.laterChanges(), &v.st.hist
 	if v.changedLeavesFit(r, later) {
 		v.eachChangedLeaf(r, func(l btree.Leaf) bool {
+			work.Count(work.Visit * l.Len())
 			for i := range l.Len() {
 				if v.hasEnded() {
 					return false
@@ -95,6 +97,7 @@ func (v View) eachDifference(r region, is func(btree.Kind) bool, fn func(path st
 	}
 
 	for i := h.next - int64(later); i < h.next && !v.hasEnded(); i++ {
+		work.Count(work.Visit + len(r.spans))
 		s := h.entry(i)
 		if delta := deltaOf(is(s.old.entryKind()), is(s.cur.entryKind())); delta != 0 {
 			if path := s.cur.record().path(); r.contains(path) {

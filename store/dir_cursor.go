@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -13,6 +14,7 @@ func (v View) eachLiving(prefix, from string, yield func(path string, f *version
 	c := livingCursor{view: v, prefix: prefix, skips: v.isNewest()}
 	c.tree.Seek(v.st.tree.levelRoot(strings.Count(prefix, "/")), from)
 	for path, f := c.next(); path != ""; path, f = c.next() {
+		work.Count(work.Visit)
 		if v.hasEnded() || f.isLiving() && !yield(path, f) {
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -88,6 +89,7 @@ func (v View) lastChangeOfFiles(dir string, limit int64) (rev int64, ok bool) {
 		if !strings.HasPrefix(path, prefix) {
 			break
 		}
+		work.Count(work.Visit)
 		if limit--; limit < 0 || v.hasEnded() {
 			return 0, false
 		}
@@ -212,6 +214,7 @@ func (v View) lastChangeIn(dir string, from, end int64) int64 {
 	}
 	mark := ctl.DeletionMark(dir)
 	for i := end - 1; i >= from && !v.hasEnded(); i-- {
+		work.Count(work.Visit)
 		s := v.st.hist.entry(i)
 		if !s.event {
 			continue

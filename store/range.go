@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store/internal/btree"
 )
 
@@ -65,6 +66,7 @@ func (t *tree) eachFile(r Range, yield func(path string, id uint32)) {
 	prefix := dirPrefix(r.Dir)
 	var c btree.Cursor
 	for c.Seek(t.levelRoot(nameCount(r.Dir)+1), prefix+r.From); c.SkipToLiving(); c.Next() {
+		work.Count(work.Visit)
 		path, id := c.Entry()
 		switch {
 		case !strings.HasPrefix(path, prefix) || !r.hasName(path[len(prefix):]):
@@ -190,6 +192,7 @@ func (r Range) spans() []span {
 
 // cutOut returns spans without the paths of a hole.
 func cutOut(spans []span, hole span) (rest []span) {
+	work.Count(len(spans) * (1 + work.Bytes(len(hole.from))))
 	for _, s := range spans {
 		for _, part := range []span{{s.from, min(s.to, hole.from)}, {max(s.from, hole.to), s.to}} {
 			if part.from < part.to {
@@ -242,6 +245,7 @@ func (v View) hasNewer(r Range, rev int64) bool {
 // still exists.
 func (v View) hasChangesFrom(r Range, i int64) bool {
 	for ; i < v.st.hist.next; i++ {
+		work.Count(work.Visit)
 		s := v.st.hist.entry(i)
 		if !s.event || s.dead {
 			continue

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store/internal/glob"
 )
 
@@ -47,6 +48,7 @@ func (g *watchGroup) notify(c change, long *longRevision) {
 	if long != nil && !long.noteMatch(g, c) {
 		return
 	}
+	work.Count(work.Visit * len(g.watches))
 	for _, w := range g.watches {
 		w.notify(c)
 	}
@@ -194,6 +196,7 @@ func (s *globSearch) notifyMatches(root *globNode, c change) {
 func (s *globSearch) stepByte(c byte) {
 	s.visitID++
 	s.current, s.next = s.next, s.current[:0]
+	work.Count(work.Visit * len(s.current))
 	for _, b := range s.current {
 		if b.token == glob.DoubleStar || b.token == glob.Star && c != '/' ||
 			b.token == glob.QuestionMark && glob.Continues(c) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/work"
 )
 
 // writer builds the next state, for Apply, Fork or a Replayer. Only one goroutine uses it.
@@ -149,6 +150,7 @@ func (w *writer) hasSeveralEntries(dir string) bool {
 // second. Readers may find v in the tree before the state is published, and then need the version
 // that it replaced.
 func (w *writer) putVersion(path string, v *version) {
+	work.Count(work.Visit + work.Bytes(len(path)))
 	w.renewEpoch()
 	id, old := w.tree.pathID(path, v, w.ids)
 	switch v.kind() {

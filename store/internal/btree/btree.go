@@ -11,6 +11,8 @@ import (
 	"math/bits"
 	"runtime"
 	"slices"
+
+	"github.com/ha/doozer/internal/sys/work"
 )
 
 // Fan is the maximum number of entries of a node. It is small enough that a leaf's bit sets each fit in
@@ -119,6 +121,7 @@ const maxHeight = 16
 
 // Seek moves to key, or to the position where it would be inserted.
 func (c *Cursor) Seek(root *Node, key string) {
+	work.Count(work.Search + work.Bytes(len(key)))
 	c.height, c.Found = 0, false
 	for n := root; n != nil; {
 		at, found := n.keys.search(key)
@@ -375,6 +378,7 @@ func removeAt[T any](s []T, at int) []T {
 
 // CountBefore counts the entries whose keys are less than key.
 func (n *Node) CountBefore(key string) (sum Count) {
+	work.Count(work.Search + work.Bytes(len(key)))
 	for n != nil {
 		at, found := n.keys.search(key)
 		if n.isLeaf() {
@@ -409,6 +413,7 @@ func (n *Node) EachFileBetween(from, to string, yield func(id uint32) bool) bool
 // eachFile yields the ids of the files in n's subtree whose positions, counted from 0, are in [first,
 // end).
 func (n *Node) eachFile(first, end int, yield func(id uint32) bool) bool {
+	work.Count(work.Visit * max(min(end, Fan), 1))
 	for files := n.files; files != 0 && end > 0; files &= files - 1 { // runs only if n is a leaf
 		if first <= 0 && !yield(n.ids[bits.TrailingZeros64(files)]) {
 			return false

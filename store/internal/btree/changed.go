@@ -1,5 +1,7 @@
 package btree
 
+import "github.com/ha/doozer/internal/sys/work"
+
 // Leaf is consecutive entries of one leaf of a tree.
 type Leaf struct {
 	node       *Node
@@ -22,6 +24,7 @@ func (n *Node) EachChangedLeaf(from, to string, rev int64, yield func(Leaf) bool
 	if n == nil || n.changed <= rev {
 		return true
 	}
+	work.Count(work.Search + work.Bytes(len(from)+len(to)))
 	first, found := n.keys.search(from)
 	end, _ := n.keys.search(to)
 	if n.isLeaf() {

@@ -1,7 +1,11 @@
 // Package glob matches paths with patterns. Package store describes the patterns, and checks them.
 package glob
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/ha/doozer/internal/sys/work"
+)
 
 // Pattern is a compiled pattern. It is immutable. The zero Pattern matches nothing.
 type Pattern struct {
@@ -173,9 +177,11 @@ func (m *Automaton) Start(set []uint64) {
 func (m *Automaton) Step(set []uint64, text string) bool {
 	for i := 0; i < len(text); i++ {
 		if m.stepByte(set, text[i]) == 0 {
+			work.Count(m.words * (i + 1))
 			return false
 		}
 	}
+	work.Count(m.words * len(text))
 	return true
 }
 

@@ -9,27 +9,22 @@ import time
 import doozer
 
 
-async def lead(db: doozer.AsyncClient, address: str) -> None:
-    """Wait for the lead, and work until it is lost. Cancellation, as by a signal, passes the lead on at once."""
-    async with db.session() as session, session.campaign("/leader", address) as office:
-        print("this machine leads, with token", office.token, flush=True)
-        while not await office.wait_lost(1):
-            await db.commit(office.check, doozer.put("/worked", time.ctime()))
-
-
 async def main(urls: str, address: str) -> None:
-    """Join the election in a loop, each time with a new session, because a lost session cannot be resumed."""
+    """Take part in the election until a signal cancels this task, which passes the lead on at once."""
     task = asyncio.current_task()
     if task is not None and sys.platform != "win32":
         for number in (signal.SIGTERM, signal.SIGINT):  # sys.exit would cancel the renewals, too
             asyncio.get_running_loop().add_signal_handler(number, task.cancel)
-    db = doozer.AsyncClient(urls)
-    while True:
-        try:
-            await lead(db, address)
-        except (doozer.SessionLost, doozer.Unavailable, doozer.OutcomeUnknown, doozer.Mismatch) as why:
-            print("trying again:", why, flush=True)
+
+    async def work(leadership: doozer.AsyncLock) -> None:
+        """Work until the end of the leadership cancels this task."""
+        print("this machine leads, with token", leadership.token, flush=True)
+        while True:
+            await db.commit(leadership.check, doozer.put("/worked", time.ctime()))
             await asyncio.sleep(1)
+
+    async with doozer.AsyncClient(urls) as db:
+        await db.lead("/leader", work, value=address)
 
 
 with contextlib.suppress(asyncio.CancelledError):

@@ -36,6 +36,18 @@ class Trial:
     def register(self) -> Any:
         return self.db.register(self.queue, "me", "")
 
+    def lead(self) -> bool:
+        """Lead once. An error of the work ends the call."""
+
+        def work(leadership: Any) -> None:
+            raise LookupError(leadership.held)
+
+        try:
+            self.db.lead(self.queue, work, lease=LEASE)
+        except LookupError as why:
+            return why.args == (True,) and self.count() == 0
+        return False
+
     def change(self) -> int:
         return other.set(self.file, "new")
 
@@ -81,6 +93,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "Client.discover": (None, lambda t, _: t.db.discover(t.queue).instances == []),
     "Client.session": (None, lambda t, _: t.session().alive),
     "Client.register": (None, lambda t, _: t.register().state == "alive" and t.count() == 1),
+    "Client.lead": (None, lambda t, _: t.lead()),
     "Client.leader": (None, lambda t, _: t.db.leader(t.queue) is None),
     "Client.close Session.close": (lambda t: t.session().lock(t.queue), lambda t, _: t.db.close() or t.count() == 0),
     "Session.set": (Trial.session, lambda t, session: session.set(t.file, "") > t.rev),

@@ -14,7 +14,7 @@ A request goes to the first node that answers. All methods of Client can be call
     live copies    Client.mirror; Mirror, CheckedMirror, View, Difference
     services       Client.register and discover; Registration, HealthCheck, Service, Instance, NoInstance
     locks          Client.session; Session.lock and semaphore; Lock, SessionState
-    elections      Session.campaign, Client.leader and leaders; Leader
+    elections      Client.lead; Session.campaign, Client.leader and leaders; Leader
     errors         DoozerError: NotFound, Mismatch, Locked, Denied, TooLate, Unavailable, OutcomeUnknown, Rejected, SessionLost
     asyncio        AsyncClient has the same calls; AsyncWatch, AsyncFollower, AsyncMirror, AsyncCheckedMirror, AsyncRegistration,
                    AsyncService, AsyncSession, AsyncLock

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import builtins
+import inspect
 import os
 import ssl
 import weakref
-from collections.abc import AsyncIterator, Coroutine, Generator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Coroutine, Generator, Sequence
 from typing import Any, Callable, Generic, TypeVar, overload
 
+from ._candidate import BaseCandidate
 from ._choice import LOOK_JOB
 from ._client import Entry, File, Stat, Step, Walk
 from ._environment import find_cluster
@@ -99,6 +101,7 @@ class AsyncClient(RegisteringClient, _Closing):
         self.nodes = self._nodes
         # The objects that close has to close. Weak references suffice, because the task of a running object keeps it alive.
         self._opened: weakref.WeakSet[_Closing] = weakref.WeakSet()
+        self._candidates: weakref.WeakSet[_Candidate] = weakref.WeakSet()
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> AsyncClient:
@@ -243,6 +246,18 @@ class AsyncClient(RegisteringClient, _Closing):
 
         return Opening(self._open(begin), "AsyncClient.register")
 
+    async def lead(self, path: str, work: Callable[[AsyncLock], Awaitable[object]], value: Value = "", lease: int | None = None) -> None:
+        """Take part in the election at path, and run work in a task each time that this program becomes the leader. See Client.lead.
+
+        That task is cancelled when the leadership ends. To stop, cancel this call or close the client. The call then cancels the task,
+        waits for its end, and resigns.
+        """
+        if not callable(work):
+            raise TypeError(f"work is an async function that takes the leadership, not {type(work).__name__}")
+        candidate = _Candidate(self, path, value, lease, work)
+        self._candidates.add(candidate)
+        await candidate.run()
+
     async def leader(self, path: str) -> Leader | None:
         """Return the leader of the election at path, or None if it has no leader."""
         return await read_leader(self, path, None)
@@ -252,13 +267,14 @@ class AsyncClient(RegisteringClient, _Closing):
         return _Leaders(self, path)
 
     async def close(self) -> None:
-        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client.
+        """Close the watches, loops over leaders, calls of lead, mirrors, sessions, registrations and idle connections of this client.
 
         This includes those that are still being opened. The client stays usable.
         """
 
-        async def close_all() -> None:
+        async def close_all(caller: object) -> None:
             self._end_observers()
+            await self._tasks.finish_all([candidate.stop_and_wait(caller) for candidate in self._candidates])
             await self._tasks.stop_jobs(OPEN_JOB)
             await self._tasks.finish_all([opened.close() for opened in self._opened])
             await self._sharing.settle()
@@ -266,7 +282,33 @@ class AsyncClient(RegisteringClient, _Closing):
             await self._tasks.stop_jobs(HANDSHAKE_JOB)
             self._nodes.close_idle()
 
-        await self._runtime.finish(close_all())
+        await self._runtime.finish(close_all(self._runtime.caller()))
+
+
+class _Candidate(BaseCandidate):
+    _client: AsyncClient
+
+    def __init__(self, client: AsyncClient, path: str, value: Value, lease: int | None, work: Callable[[AsyncLock], Awaitable[object]]) -> None:
+        super().__init__(client, path, value, lease)
+        self._call = work
+
+    def _new_session(self) -> BaseSession:
+        return AsyncSession(self._client, persistent=True)
+
+    def _new_leadership(self, session: BaseSession, token: int) -> AsyncLock:
+        return AsyncLock(session, self._path, token)
+
+    async def _work(self, leadership: BaseLock) -> None:
+        assert isinstance(leadership, AsyncLock)
+
+        async def work(lock: AsyncLock) -> None:
+            self._worker = self._runtime.caller()
+            result = self._call(lock)
+            if not inspect.isawaitable(result):
+                raise TypeError("work is an async function: a function that blocks needs doozer.Client")
+            await result
+
+        await self._client._tasks.run_until(work(leadership), leadership.wait_lost())
 
 
 class _Changes(_Closing):

@@ -15,6 +15,7 @@ from typing import Callable, Generic, TypeVar, overload
 
 from ._attempts import Attempts
 from ._blocking_nodes import BlockingNodes
+from ._candidate import BaseCandidate
 from ._cleanup import shared_deadline
 from ._client import Entry, File, Stat, Step, Walk
 from ._environment import find_cluster
@@ -32,11 +33,13 @@ from ._values import Value, encode
 from ._watch import BaseWatch, Follower
 from ._weak import WeakBag
 
-_C = TypeVar("_C", bound="_Changes | Mirror | Session | Registration")
+_C = TypeVar("_C", bound="_Candidate | _Changes | Mirror | Session | Registration")
 _S = TypeVar("_S", bound="Client")
 _M = TypeVar("_M", bound="Mirror")
 _V_co = TypeVar("_V_co", covariant=True)
 _V = TypeVar("_V")
+
+_STOP_CHECK = 1.0  # seconds that the thread which waits for the event stop can outlast its call of lead
 
 
 class Client(RegisteringClient):
@@ -57,7 +60,7 @@ class Client(RegisteringClient):
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
         # The objects that close has to close. Weak references suffice, because the thread of a running object keeps it alive.
-        self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()
+        self.__opened: WeakBag[_Candidate | _Changes | Mirror | Session | Registration] = WeakBag()
         self.__closings = 0  # counts the calls of close, so that __open notices a concurrent one
 
     @classmethod
@@ -208,6 +211,27 @@ class Client(RegisteringClient):
         """
         return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
+    def lead(
+        self, path: str, work: Callable[[Lock], object], value: Value = "", lease: int | None = None, stop: threading.Event | None = None
+    ) -> None:
+        """Take part in the election at path, and call work in this thread each time that this program becomes the leader.
+
+        work gets the leadership as a Lock, and has to return soon after its attribute held becomes false: see Lock.wait_lost. When work
+        returns, the program resigns, and campaigns again. Other clients can read value, such as an address. lease is as in Client.session.
+
+        The call continues through outages, restores and refused logins. It resigns and returns after stop is set or the client is closed.
+        It resigns and raises after KeyboardInterrupt or SystemExit, and after an error of work. Only an error that an outage or the end of
+        the leadership can explain is logged instead.
+        """
+        if not callable(work) or inspect.iscoroutinefunction(work):
+            raise TypeError("work is a function that takes the leadership: an async function needs doozer.AsyncClient")
+        candidate = self.__open(lambda: _Candidate(self, path, value, lease, work))
+        if stop is not None and stop.is_set():
+            return
+        if stop is not None:
+            self._runtime.spawn(candidate.stop_at(stop), "doozer-stop")
+        run_blocking(candidate.run())
+
     def leader(self, path: str) -> Leader | None:
         """Return the leader of the election at path, or None if it has no leader."""
         return run_blocking(read_leader(self, path, None))
@@ -223,7 +247,7 @@ class Client(RegisteringClient):
             now = run_blocking(await_other_leader(self, path, now, attempts))
 
     def close(self) -> None:
-        """Close the watches, loops over leaders, mirrors, sessions, registrations and idle connections of this client.
+        """Close the watches, loops over leaders, calls of lead, mirrors, sessions, registrations and idle connections of this client.
 
         The client stays usable. A call that is opening such an object in another thread fails. In a forked process, this does not affect
         the parent's objects.
@@ -241,6 +265,34 @@ class Client(RegisteringClient):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+class _Candidate(BaseCandidate):
+    _client: Client
+
+    def __init__(self, client: Client, path: str, value: Value, lease: int | None, work: Callable[[Lock], object]) -> None:
+        super().__init__(client, path, value, lease)
+        self._call = work
+
+    def _new_session(self) -> BaseSession:
+        session = Session.__new__(Session)  # The constructor would begin the session with a request that stop cannot interrupt.
+        BaseSession.__init__(session, self._client, persistent=True)
+        return session
+
+    def _new_leadership(self, session: BaseSession, token: int) -> Lock:
+        return Lock(session, self._path, token)
+
+    async def _work(self, leadership: BaseLock) -> None:
+        assert isinstance(leadership, Lock)
+        self._call(leadership)
+
+    async def stop_at(self, event: threading.Event) -> None:
+        while not self._done.is_set:
+            if event.wait(_STOP_CHECK):
+                return self.stop()
+
+    def close(self) -> None:
+        run_blocking(self.stop_and_wait(self._runtime.caller()))
 
 
 class _Changes(ABC):

@@ -97,20 +97,20 @@ class BaseSession:
         self._doubts: dict[str, _Doubt] = {}  # by the path of the lock
         self._takers: dict[str, object] = {}  # the thread or task that has last asked for each of the places
 
-    async def _begin(self, lease: int | None, label: str) -> None:
+    async def _begin(self, lease: int | None, label: str, attempts: Attempts | None = None) -> None:
         """Create the session, and its jobs."""
         note_lease(lease)
         await note_holder(self, self._runtime)
-        attempts = Attempts(self._runtime)
+        creation = attempts or Attempts(self._runtime)
 
         async def undo(request: Job) -> None:
-            attempts.abandoned.set()
-            if attempts.connection is not None:
+            creation.abandoned.set()
+            if creation.connection is not None:
                 await request.join(GRACE)
             if self.name:
                 await self._delete(GRACE)
 
-        await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, attempts), undo)
+        await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, creation), undo)
         try:
             self._jobs.append(self._runtime.spawn(self._renewer.run(), "doozer-session"))
             self._jobs.append(self._runtime.spawn(self._tend_locks(), "doozer-places"))
@@ -374,16 +374,16 @@ class BaseSession:
             raise ValueError(f"a semaphore has at least 1 holder, not {holders}")
         return await self._take(file_url("/v1/locks", path), path, b"", timeout, holders)
 
-    async def _campaign(self, path: str, value: Value, timeout: float | None) -> int:
-        return await self._take(file_url("/v1/elections", path), path, encode(value), timeout)
+    async def _campaign(self, path: str, value: Value, timeout: float | None, attempts: Attempts | None = None) -> int:
+        return await self._take(file_url("/v1/elections", path), path, encode(value), timeout, 1, attempts)
 
-    async def _take(self, url: str, path: str, value: bytes, timeout: float | None, holders: int = 1) -> int:
+    async def _take(self, url: str, path: str, value: bytes, timeout: float | None, holders: int, given: Attempts | None = None) -> int:
         """Take a lock, and return its token."""
         self._check()
         limit = wait_limit(timeout)
         end = _now() + (inf if limit is None else limit)
         await self._await_turn(path, end)
-        attempts = Attempts(self._runtime)
+        attempts = given or Attempts(self._runtime)
         claim = attempts.claim = Claim()
         try:
             while True:
@@ -698,6 +698,12 @@ class BaseLock:
     def _note_entered(self) -> None:
         if self._released:
             warn_once(f"the lock {self.path} is released, and a with statement does not take it again: call the session each time")
+
+    def _give_up(self) -> None:
+        """Tell the program that it no longer holds the lock. Its place stays until the session ends, so its check still passes."""
+        with self.session._turn:
+            self._released = True
+            self.session._turn.notify_all()
 
     async def _wait_lost(self, timeout: float | None) -> bool:
         return await self.session._until(lambda: not self.held, timeout)

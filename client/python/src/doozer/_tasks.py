@@ -500,6 +500,20 @@ class Tasks(Runtime):
             raise
         return None if task.cancelled() else task.result()
 
+    async def run_until(self, work: Work[object], end: Work[object]) -> None:
+        """Run work in a task, and cancel it when end returns or the caller is cancelled. Wait for the task, and raise its error."""
+        task, ending = self._begin(work, "doozer-work"), self._begin(end, "doozer-work-end")
+        try:
+            await asyncio.wait([task, ending], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            ending.cancel()
+            try:
+                await _Task(task).stop()
+            finally:
+                await _outlast(ending)
+        if not task.cancelled():
+            task.result()
+
     async def stop_jobs(self, name: str) -> None:
         """Cancel this runtime's tasks that have the given name in the current event loop, and wait for their end."""
         loop = asyncio.get_running_loop()

@@ -78,3 +78,10 @@ import doozer, pydoc, re
 words = re.findall(r"\w+", pydoc.plain(pydoc.render_doc(doozer)).partition("PACKAGE CONTENTS")[0])
 print(sorted({*doozer.__all__} - {*words}) or "all is well")`)
 }
+
+// lead campaigns again after each loss, and resigns only after its work has ended.
+func TestPythonLead(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, pythonTests+"leading.py", webtest.StartLoneNode(t).Web)
+}

@@ -1,0 +1,145 @@
+"""Check Client.lead and AsyncClient.lead: python leading.py URL"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import queue
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Callable
+
+import doozer
+
+URL = sys.argv[1]
+LEASE = 3600  # seconds, so that only a resignation frees the election
+
+
+def until(is_met: Callable[[], object]) -> None:
+    """Wait for a condition."""
+    end = time.monotonic() + 60
+    while not is_met():
+        assert time.monotonic() < end, "the condition is not met"
+        time.sleep(0.005)
+
+
+def fail_first(db: Any, errors: list[doozer.DoozerError]) -> None:
+    """Let the next requests of a client fail with these errors."""
+    ask = db._nodes.ask
+
+    async def fail_or_ask(*args: Any, **named: Any) -> Any:
+        if errors:
+            raise errors.pop()
+        return await ask(*args, **named)
+
+    db._nodes.ask = fail_or_ask
+
+
+def passing_errors() -> list[doozer.DoozerError]:
+    """Return the errors of an outage, of a refused login and of a full store."""
+    return [doozer.Unavailable("down"), doozer.Denied("late", status=401), doozer.DoozerError("full", status=507)]
+
+
+def check_terms(threads: ThreadPoolExecutor) -> None:
+    """The candidate outlasts errors at its start, a deleted place and a lost session. It resigns only after its work has returned."""
+    terms: queue.Queue[doozer.Lock] = queue.Queue()
+    stop = threading.Event()
+
+    def work(leadership: doozer.Lock) -> None:
+        terms.put(leadership)
+        leadership.wait_lost()
+        db.commit(leadership.check, doozer.put("/finished", str(leadership.token)))  # This raises Mismatch after a loss.
+
+    with doozer.Client(URL, timeout=60) as db:
+        fail_first(db, passing_errors())
+        call = threads.submit(db.lead, "/terms", work, "me", LEASE, stop)
+        first = terms.get(timeout=60)
+        assert admin.leader("/terms") == (b"me", first.token)
+        admin.delete(first.check["path"])
+        second = terms.get(timeout=60)
+        admin.delete(second.session.check["path"])
+        third = terms.get(timeout=60)
+        assert first.token < second.token < third.token and third.held and not admin.walk("/finished").files
+        stop.set()
+        call.result(60)
+        assert admin.get("/finished").text == str(third.token) and not admin.list("/terms")
+
+
+def check_close(threads: ThreadPoolExecutor) -> None:
+    """close ends a waiting candidate, a leader, a leader that closes its own client, and a candidate without a cluster."""
+    clients = [doozer.Client(URL, timeout=60) for _ in range(2)]
+    calls = []
+    for db in clients:
+        calls.append(threads.submit(db.lead, "/close", lambda leadership: leadership.wait_lost(), lease=LEASE))
+        until(lambda: len(admin.list("/close")) == len(calls))
+    for db in reversed(clients):
+        db.close()
+        calls.pop().result(60)
+        assert len(admin.list("/close")) == len(calls)
+
+    own = doozer.Client(URL, timeout=60)
+    own.lead("/close", lambda _: own.close(), lease=LEASE)
+    assert not admin.list("/close")
+
+    stop, errors = threading.Event(), [doozer.Unavailable("down")] * 1000
+    with doozer.Client(URL, timeout=60) as db:
+        fail_first(db, errors)
+        call = threads.submit(db.lead, "/close", print, stop=stop)
+        until(lambda: len(errors) < 999)
+        stop.set()
+        call.result(60)
+
+
+def check_errors(threads: ThreadPoolExecutor) -> None:
+    """A return or an outage in the work leads to the next term. Another error of the work ends the call, and so does a bad path."""
+    results: list[BaseException | None] = [KeyError("a bug"), doozer.OutcomeUnknown("down"), None]
+
+    def work(_: doozer.Lock) -> None:
+        if result := results.pop():
+            raise result
+
+    assert isinstance(threads.submit(admin.lead, "/errors", work, lease=LEASE).exception(60), KeyError) and not results
+    results.append(SystemExit())
+    assert isinstance(threads.submit(admin.lead, "/errors", work, lease=LEASE).exception(60), SystemExit)
+    assert not admin.list("/errors")
+    for path, says in ("/errors/*", "bad path"), ("/finished", "not a directory"):
+        assert says in str(threads.submit(admin.lead, path, work).exception(60))
+
+
+async def check_tasks() -> None:
+    """The loss of the leadership, a cancellation and close each cancel the work, which can still use its check in the last two cases."""
+    terms: asyncio.Queue[doozer.AsyncLock] = asyncio.Queue()
+
+    async def work(leadership: doozer.AsyncLock) -> None:
+        terms.put_nowait(leadership)
+        try:
+            await asyncio.Future()
+        finally:
+            await db.commit(leadership.check, doozer.put("/cleaned", str(leadership.token)))
+
+    async with doozer.AsyncClient(URL, timeout=60) as db:
+        fail_first(db, passing_errors())
+        call = asyncio.create_task(db.lead("/tasks", work, lease=LEASE))
+        await db.delete((await terms.get()).check["path"])
+        term = await terms.get()
+        call.cancel()
+        await asyncio.wait([call])
+        assert call.cancelled() and (await db.get("/cleaned")).text == str(term.token) and not await db.list("/tasks")
+
+        wrong = await asyncio.gather(db.lead("/tasks", lambda _: None), return_exceptions=True)
+        assert "async function" in str(wrong[0])
+        call = asyncio.create_task(db.lead("/tasks", work, lease=LEASE))
+        term = await terms.get()
+    await call
+    assert admin.get("/cleaned").text == str(term.token) and not admin.list("/tasks")
+    assert asyncio.all_tasks() == {asyncio.current_task()}
+
+
+logging.getLogger("doozer").setLevel(logging.ERROR)
+with doozer.Client(URL, timeout=60) as admin, ThreadPoolExecutor() as pool:
+    for check in check_terms, check_close, check_errors:
+        check(pool)
+    asyncio.run(check_tasks(), debug=False)
+print("all is well")

@@ -4,6 +4,7 @@ import type { Answer } from "./answer.js";
 import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
+import { type LeadOptions, runCandidate, type Work } from "./election.js";
 import { findCluster } from "./environment.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
@@ -265,6 +266,18 @@ export class Client {
    */
   discover(service: string, options: DiscoverOptions = {}): Promise<Service> {
     return Service.begin(this, service, options);
+  }
+
+  /**
+   * Takes part in an election, and calls `work` whenever this program wins. When `work` has returned, the program resigns, and campaigns
+   * again. The loop continues through outages, restores and denials, also if `work` throws their errors. It returns when `signal` aborts or
+   * the client is closed. It throws if the path or the value is invalid, or if `work` throws another error while it leads.
+   */
+  async lead(path: string, work: Work, options: LeadOptions = {}): Promise<void> {
+    checkPath(path);
+    if (typeof work !== "function") throw new TypeError("lead takes a path, and then a function that does the leader's work");
+    const signal = signalIn("lead", options, "value");
+    return runCandidate(this, path, work, encode(options.value ?? ""), signal);
   }
 
   /** Returns the leader of an election, or undefined. */

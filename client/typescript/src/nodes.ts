@@ -556,6 +556,12 @@ const builtInAsk = Nodes.prototype.ask;
 /** Reports whether a request that has failed so can succeed later. */
 export const isOutage = (why: unknown): boolean => why instanceof Unavailable || why instanceof OutcomeUnknown;
 
+/** Reports whether a request has failed for its own path or value, so that a repetition would fail too. */
+export function isWrongRequest(why: unknown): boolean {
+  if (!(why instanceof DoozerError)) return true;
+  return ["BAD_PATH", "ISDIR", "NOTDIR"].includes(why.code) || why.status === 400 || tooLarge.includes(why.status) || why.reason === "HOLDERS_DIFFER";
+}
+
 const kindOf = (r: Request): Kind => ((r.method ?? "GET") === "GET" || r.stream ? "read" : "write");
 
 /** Reports whether several nodes may have a request at the same time, although the client adds no id. */

@@ -47,6 +47,7 @@ const cases = {
   "Client.discover": [null, async (t) => (await t.db.discover(t.dir)).active[0].rev === t.rev],
   "Client.session": [null, async (t) => (await session(t)).alive],
   "Client.register": [null, async (t) => (await register(t)) && (await count(t)) === 1],
+  "Client.lead": [null, (t) => new Promise((resolve) => void t.db.lead(t.queue, (term) => holds(t, term).then(resolve).then(() => once(term.signal, "abort"))))],
   "Client.leader": [null, async (t) => (await t.db.leader(t.queue)) === undefined],
   "Client.close Session.close": [lock, (t) => t.db.close().then(() => isFree(t))],
   "Session.set": [session, async (t, own) => (await own.set(t.file, "")) > t.rev],

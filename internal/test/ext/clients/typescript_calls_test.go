@@ -10,17 +10,41 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestTypeScriptDiscover(t *testing.T) {
 	t.Parallel()
 	runNodeTest(t, "discover.mjs", ruleTable(t, "instances"), webtest.StartLoneNode(t).Web)
+}
+
+func TestTypeScriptLead(t *testing.T) {
+	t.Parallel()
+	runNodeTest(t, "lead.mjs", webtest.StartLoneNode(t).Web)
+}
+
+// The example of a leader works, and resigns at SIGTERM.
+func TestTypeScriptLeaderExample(t *testing.T) {
+	t.Parallel()
+	dir, h := webtest.BundleTypeScript(t, "examples/leader.mjs"), webtest.StartHost(t)
+	cmd := exec.Command("node", dir+"/leader.mjs", h.URL(), "web7")
+	leader, err := testcluster.Start("the example", cmd)
+	assert.Equal(t, nil, err)
+	defer leader.Kill()
+	assert.Equal(t, nil, leader.Await(t.Context(), "it works", func() bool {
+		return webtest.FileAt(h.Node.Web, "/billing/worker") == "web7"
+	}))
+	assert.Equal(t, nil, cmd.Process.Signal(syscall.SIGTERM))
+	assert.Equal(t, nil, h.Node.Await(t.Context(), "it has resigned", func() bool {
+		return strings.Contains(bodyAt(strings.TrimSuffix(h.Node.Web, "/")+"/v1/elections/billing/leader"), `"candidates":0`)
+	}))
 }
 
 func TestTypeScriptReportsSlips(t *testing.T) {

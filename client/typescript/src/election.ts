@@ -1,0 +1,123 @@
+// The loop of a candidate: it campaigns, works while it leads, and campaigns again.
+import { stoppingAt } from "./abort.js";
+import { callsUntil } from "./ask.js";
+import { Backoff } from "./backoff.js";
+import { Denied, DoozerError, SessionLost } from "./errors.js";
+import { whileEither } from "./lock_options.js";
+import { isOutage, isWrongRequest } from "./nodes.js";
+import type { Requester } from "./requester.js";
+import { type Lock, Session } from "./session.js";
+import type { Step } from "./steps.js";
+import { sleep } from "./time.js";
+import type { Value } from "./values.js";
+
+/** The options of `Client.lead`. */
+export interface LeadOptions {
+  /** The value that others read with `leader`, such as an address. */
+  value?: Value | undefined;
+  /** Stops the candidate. A leader resigns when its work has returned. */
+  signal?: AbortSignal | undefined;
+}
+
+/** One term of a leader. */
+export interface Leadership {
+  /** Aborts when the work has to stop: the leadership is lost, or the candidate is stopped. */
+  readonly signal: AbortSignal;
+  /** Whether the work may continue. Unlike `signal`, it looks at the clock, so it is right also just after a pause of the program. */
+  readonly held: boolean;
+  /** The fencing token, which is higher than that of each earlier leader. */
+  readonly token: number;
+  /** A step that lets a transaction succeed only during this term. A stopped leader can use it until its work returns. */
+  readonly check: Step;
+}
+
+/** What a leader does. It has to return soon after `leadership.signal` aborts. */
+export type Work = (leadership: Leadership) => unknown;
+
+/** Takes part in an election, term after term. */
+class Candidate {
+  private session: Session<Requester> | undefined;
+  private reported = ""; // the latest problem in the log
+
+  constructor(
+    private readonly client: Requester,
+    private readonly path: string,
+    private readonly stop: AbortSignal,
+  ) {}
+
+  /** Runs until `stop` aborts, or throws an error that another term would not solve. */
+  async run(value: Value, work: Work): Promise<void> {
+    try {
+      for (const backoff = new Backoff(); !this.stop.aborted; await sleep(backoff.next(), this.stop)) {
+        const lock = await this.campaign(value);
+        if (lock && !this.stop.aborted) await this.serveTerm(lock, work);
+        // A session in doubt is kept, since it frees its place as soon as the cluster is back. Otherwise the place would stay for a lease.
+        if (this.session?.state !== "in doubt") await this.session?.close();
+      }
+    } finally {
+      await this.session?.close();
+    }
+  }
+
+  /** Waits for the leadership. Returns undefined after a failure that can pass. */
+  private async campaign(value: Value): Promise<Lock<Requester> | undefined> {
+    try {
+      if (!this.session || this.session.state === "ended") this.session = await Session.begin(this.client, { persistent: true }, true, this.stop);
+      return await this.session.campaign(this.path, value, { signal: this.stop });
+    } catch (why) {
+      if (this.stop.aborted) return undefined;
+      if (isWrongRequest(why)) throw why;
+      if (!(why instanceof SessionLost)) this.report(why);
+      return undefined;
+    }
+  }
+
+  /** Runs the work once. Throws its error, unless the end of the term, an outage or a denial may have caused it. */
+  private async serveTerm(lock: Lock<Requester>, work: Work): Promise<void> {
+    await whileEither(lock.lost, this.stop, async (signal) => {
+      const leadership = {
+        signal,
+        get held() {
+          return lock.held && !signal.aborted;
+        },
+        token: lock.token,
+        check: lock.check,
+      };
+      try {
+        await work(leadership);
+        this.reported = "";
+      } catch (why) {
+        if (!isOutage(why) && !(why instanceof Denied) && (await this.isConfirmed(leadership))) throw why;
+        const isAbort = signal.aborted && (why === signal.reason || (why as Error | undefined)?.name === "AbortError");
+        if (!isAbort) this.report(why);
+      }
+    });
+  }
+
+  /** Asks the cluster whether a term still lasts, because the program learns of a loss with a delay. */
+  private async isConfirmed(leadership: Leadership): Promise<boolean> {
+    if (!leadership.held) return false;
+    const place = await callsUntil(this.client, leadership.signal).get(leadership.check.path).catch(() => undefined);
+    return place?.rev === leadership.token && leadership.held;
+  }
+
+  /** Logs a problem, unless it is of the same kind as the one before. */
+  private report(why: unknown): void {
+    const kind = why instanceof DoozerError ? `${why.name} ${why.reason}` : String(why);
+    if (kind !== this.reported) console.warn(`doozer: the candidate of ${this.path} does not lead: ${String(why)}`);
+    this.reported = kind;
+  }
+}
+
+/** Implements `Client.lead`. */
+export async function runCandidate(client: Requester, path: string, work: Work, value: Value, signal: AbortSignal | undefined): Promise<void> {
+  if (signal?.aborted) return;
+  const end = new AbortController();
+  const stop = () => end.abort(signal?.reason);
+  const forget = client.nodes.closers.add(stop);
+  try {
+    await stoppingAt(signal, stop, new Candidate(client, path, end.signal).run(value, work));
+  } finally {
+    forget();
+  }
+}

@@ -18,7 +18,10 @@ type MirrorCheck[T any] func(ctx context.Context, files *View) (T, error)
 type CheckedMirror[T any] struct{ *Mirror }
 
 // NewCheckedMirror is [Client.Mirror] with a check. If the first state does not pass, the error is
-// a [*RejectedError].
+// a [*RejectedError]. After [Client.WithCopy], the mirror then starts with its copy at once, if that
+// passes: see also SavedCopy.AwaitValid.
+//
+// While a rule forbids the glob, the mirror has no files, and [CheckedMirror.Value] keeps its last result.
 func NewCheckedMirror[T any](
 	ctx context.Context, c *Client, glob string, check MirrorCheck[T],
 ) (*CheckedMirror[T], error) {
@@ -29,9 +32,8 @@ func NewCheckedMirror[T any](
 	return &CheckedMirror[T]{m}, nil
 }
 
-// NewSavedCheckedMirror is [Config.SavedMirror] with a check. If the first state does not pass, the
-// mirror starts with its copy at once. If there is no copy that passes, the error is a
-// [*RejectedError], unless saved.AwaitValid is set.
+// NewSavedCheckedMirror is [Config.SavedMirror] with a check. To share a connection, pass the result of
+// [Client.WithCopy] to [NewCheckedMirror] instead.
 func NewSavedCheckedMirror[T any](
 	ctx context.Context, cfg Config, uri, glob string, saved SavedCopy, check MirrorCheck[T],
 ) (*CheckedMirror[T], error) {
@@ -108,7 +110,7 @@ func (m *Mirror) checkView(ctx context.Context, v *View) *RejectedError {
 // losesShownFile reports whether next deletes a file of m.latest that the mirror's readers can currently
 // see.
 func (m *Mirror) losesShownFile(next *View) bool {
-	shown := cmp.Or(m.shownView(), m.latest)
+	shown := cmp.Or(m.View(), m.latest)
 	return slices.ContainsFunc(next.ChangesSince(m.latest), func(ev Event) bool {
 		_, isShown := shown.find(ev.Path)
 		return ev.Del && isShown
@@ -120,7 +122,7 @@ func (m *Mirror) losesShownFile(next *View) bool {
 func (m *Mirror) offerView(ctx context.Context, v *View) {
 	m.checkMu.Lock()
 	defer m.checkMu.Unlock()
-	rejected, old, log := m.checkView(ctx, v), m.shownView(), m.client.conns.cfg.Log
+	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.conns.cfg.Log
 	switch {
 	case old == nil:
 	case rejected == nil && !old.saved.IsZero():

@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -86,8 +87,9 @@ func TestCheckedMirrorSavesValidStates(t *testing.T) {
 		assert.T(t, err == nil && m.Value() == "two", err)
 
 		setFile(t, s.admin, rights.FilePath("web"), s.secret.String()+"\nread /elsewhere")
-		<-m.Done()
-		assert.T(t, errors.Is(m.Err(), ErrPermission) && s.copyText() == "", m.Err())
+		poll.Until(t, "the files are hidden", func() bool { return m.View().Forbidden() != nil })
+		assert.T(t, errors.Is(m.Problem(), ErrPermission) && s.copyText() == "", m.Problem())
+		assert.T(t, m.View().Len() == 0 && m.Value() == "two")
 	})
 }
 
@@ -130,7 +132,7 @@ func TestSavedCopySurvivesEmptyCluster(t *testing.T) {
 	})
 }
 
-// An empty cluster at the same address has no users. Its refusal ends a mirror, but the copy stays.
+// An empty cluster at the same address has no users. Its refusal fails a start, but the copy stays.
 func TestSavedCopySurvivesRefusalByOtherCluster(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s, other := newShop(t, "read /shop/**"), newShop(t, "")
@@ -148,8 +150,9 @@ func TestSavedCopySurvivesRefusalByOtherCluster(t *testing.T) {
 
 		isReplaced.Store(true)
 		s.valve.turn(true)
-		<-m.Done()
-		assert.T(t, errors.Is(m.Err(), ErrPermission), m.Err())
+		time.Sleep(time.Minute)
+		assert.T(t, errors.Is(m.Problem(), ErrPermission) && m.View().Len() == 3, m.Problem())
+		m.Close()
 		_, err = cfg.SavedMirror(t.Context(), s.addr, "/shop/**", s.saved)
 		assert.T(t, errors.Is(err, ErrPermission), err)
 		assert.Equal(t, 3, s.savedMirror().View().Len())

@@ -18,7 +18,8 @@ type Client struct {
 	conns *connManager
 	calls sync.Pool // holds *call values for reuse
 
-	durable bool // writes return only when they are on disk: see Durable
+	durable bool       // writes return only when they are on disk: see Durable
+	saved   *SavedCopy // where mirrors keep a copy of their files, or nil: see WithCopy
 }
 
 // Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default
@@ -26,7 +27,7 @@ type Client struct {
 // client reads the addresses of the others from the cluster.
 //
 // The context limits Dial only. Call Close to end the client. The error matches [ErrUnreachable] if
-// no node answered.
+// no node answered. A service that must start during an outage uses [Open].
 func Dial(ctx context.Context, uri string) (*Client, error) {
 	return Config{}.Dial(ctx, uri)
 }
@@ -45,15 +46,20 @@ func Dial(ctx context.Context, uri string) (*Client, error) {
 // is lost if a majority of the members ends before that. To wait for it, repeat Nop until it
 // succeeds, and then look for the write: Nop also succeeds after an outage that has lost it.
 // [Client.Settle] does both for a compare-and-set.
-func (c *Client) Durable() *Client { return &Client{conns: c.conns, durable: true} }
+func (c *Client) Durable() *Client { return &Client{conns: c.conns, durable: true, saved: c.saved} }
 
-// Close closes the connection. Calls and watches that are still open return [ErrClosed]. The result
-// is always nil.
+// Close closes the connection. Calls and watches that are still open return [ErrClosed], and so do all
+// later ones. The client's mirrors end. The result is always nil.
 func (c *Client) Close() error {
 	c.conns.close()
 	return nil
 }
 
 // Addr returns the IP address and port of the node that the client is connected to, or was
-// connected to last.
-func (c *Client) Addr() string { return c.conns.current.Load().frames.RemoteAddr().String() }
+// connected to last. It is "" until a client from [Open] has connected.
+func (c *Client) Addr() string {
+	if !c.conns.hasConnected() {
+		return ""
+	}
+	return c.conns.current.Load().frames.RemoteAddr().String()
+}

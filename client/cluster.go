@@ -82,6 +82,14 @@ func (c *cluster) getHistory() lineage.History {
 	return c.history
 }
 
+// takePastOf copies what a handshake has read about the predecessors of another cluster.
+func (c *cluster) takePastOf(other *cluster) {
+	history, line := other.getHistory(), other.tip().Line
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history, c.line = history, line
+}
+
 // place returns the cluster's identity, and the highest revision that the client has seen from it.
 func (c *cluster) place() lineage.Place {
 	c.mu.Lock()

@@ -73,7 +73,7 @@ type Config struct {
 
 	// Patient makes Dial wait until a node answers or its context ends, so a program can start
 	// before its cluster. Dial still returns at once for errors that waiting cannot solve: an
-	// invalid address or a refused secret.
+	// invalid address or a refused secret. [Open] does not wait at all.
 	Patient bool
 
 	// Admit, if not nil, decides whether the client may use a node. It is called for each new
@@ -165,7 +165,6 @@ type Config struct {
 
 	mistakes *mistakeLog // set by withDefaults
 	noSecret error       // why WithEnv has found no secret
-	denied   func(error) // if not nil, it is called for each node that refuses the secret
 }
 
 func (cfg Config) withDefaults() Config {
@@ -234,8 +233,7 @@ func (cfg Config) DialEnv(ctx context.Context) (*Client, error) {
 	return cfg.Dial(ctx, uri)
 }
 
-// FromEnv returns the configuration and the address that [DialEnv] would use. They are for the calls
-// that connect by themselves, such as [Config.SavedMirror] and [Config.RegisterInBackground].
+// FromEnv returns the configuration and the address that [OpenEnv] and [DialEnv] would use.
 func (cfg Config) FromEnv() (_ Config, uri string, err error) {
 	ownSecret := cfg.Secret != ""
 	cfg = cfg.WithEnv(os.Getenv)
@@ -263,7 +261,7 @@ func DialFile(ctx context.Context, path string) (*Client, error) {
 }
 
 // WithFile sets TLS.CA from a client file, and Secret if that is empty. It also returns the address
-// for [Config.Dial] or [Config.SavedMirror]. It refuses a file that all users of the machine can
+// for [Config.Open] or [Config.Dial]. It refuses a file that all users of the machine can
 // read. The file can be replaced while the client runs: see Config.ClientFile.
 func (cfg Config) WithFile(path string) (_ Config, uri string, err error) {
 	f, err := clientfile.Read(path)

@@ -75,12 +75,13 @@ func newLinkLoop(cm *connManager, startWithin time.Duration) *linkLoop {
 // start makes the first connection, and then keeps the client connected in the background.
 func (lp *linkLoop) start(ctx context.Context) error {
 	lp.dialing = ctx
-	for lp.current.Load() == nil {
+	for !lp.hasConnected() {
 		if lp.startErr == nil && !lp.handleNext(ctx) {
 			lp.startErr = lp.interruptedStart(ctx.Err())
 		}
 		if lp.startErr != nil {
 			lp.dropAll()
+			close(lp.loopEnded)
 			return lp.startErr
 		}
 	}

@@ -49,6 +49,9 @@ type connManager struct {
 	needsProgress atomic.Bool  // WatchPrevious was called, which promises regular events
 
 	cleanup cleanupTimer
+	copies  copyKeepers
+
+	startFailed chan struct{} // closed, with mu held, if the first attempt of an opened client to connect fails
 
 	mu          sync.Mutex
 	err         error         // why calls fail instead of waiting, or nil
@@ -65,10 +68,12 @@ func newConnManager(cfg Config, addrs []string) *connManager {
 		wake:        make(chan struct{}, 1),
 		inbox:       make(chan func(*linkLoop)),
 		changed:     make(chan struct{}),
+		startFailed: make(chan struct{}),
 		lastFailure: ErrUnreachable,
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
 	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, wake: cm.wake}
+	cm.dialer.denied = cm.copies.noteRefusedLogin
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm
 }
@@ -214,6 +219,9 @@ func (cm *connManager) noteFailure(err error) {
 		err = fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	cm.lastFailure = err
+	if cm.current.Load().isStandIn() && cm.err != ErrClosed {
+		cm.noteFailedStartLocked()
+	}
 }
 
 // latestConn returns the current connection, a channel that is closed when calls have to look
@@ -312,6 +320,9 @@ func (cm *connManager) trySetCurrent(cn *conn) (missing string, ok bool) {
 	if old := cm.current.Load(); old == nil {
 		cm.home.Store(cn.cluster)
 	} else {
+		if old.isStandIn() {
+			old.cluster.takePastOf(cn.cluster)
+		}
 		cm.joinCluster(cn)
 	}
 	cm.current.Store(cn)

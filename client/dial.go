@@ -19,6 +19,34 @@ import (
 
 // Dial is like the function [Dial], with a configuration.
 func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
+	cm, err := cfg.prepareConns(ctx, uri)
+	if err != nil {
+		return nil, err
+	}
+	if err = cm.beginLookUp(ctx); err == nil {
+		deadline, _ := ctx.Deadline()
+		err = newLinkLoop(cm, max(time.Until(deadline), 0)).start(ctx)
+	}
+	if err != nil {
+		cm.stop()
+		cm.running.Wait()
+		return nil, err
+	}
+	return newClient(cm), nil
+}
+
+// newClient returns the client of a started connManager.
+func newClient(cm *connManager) *Client {
+	c := &Client{conns: cm}
+	if !cm.cfg.Pinned {
+		cm.running.Go(func() { c.findNodes(cm.ctx) })
+	}
+	return c
+}
+
+// prepareConns checks the configuration, and returns a connManager that has not started. It uses only the
+// values of ctx.
+func (cfg Config) prepareConns(ctx context.Context, uri string) (*connManager, error) {
 	u, err := cfg.ParseURI(uri)
 	if err != nil {
 		return nil, err
@@ -59,22 +87,8 @@ func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
 	if l.nameService = ns; ns != nil {
 		l.dialer.setCluster(ns.cluster)
 	}
-
-	if err = l.beginLookUp(ctx); err == nil {
-		deadline, _ := ctx.Deadline()
-		err = newLinkLoop(l, max(time.Until(deadline), 0)).start(ctx)
-	}
-	if err != nil {
-		l.stop()
-		l.running.Wait()
-		return nil, err
-	}
-
-	c := &Client{conns: l}
-	if !cfg.Pinned {
-		l.running.Go(func() { c.findNodes(l.ctx) })
-	}
-	return c, nil
+	l.copies.addrs = cfg.addrsOfCopy(u)
+	return l, nil
 }
 
 // dialer carries out the steps of connecting to a node: TCP, TLS, login, and the checks of its cluster.
@@ -86,6 +100,7 @@ type dialer struct {
 	nodes  *nodes           // receives the first list of nodes
 	isOurs func(*conn) bool // whether a connection may lead to the client's cluster
 	isOver func(*conn) bool // whether a connection leads to a predecessor of the client's cluster
+	denied func(error)      // called for each node that refuses the secret
 	wake   chan<- struct{}  // wakes the linkLoop when a connection's state changes
 
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
@@ -219,8 +234,8 @@ func (d *dialer) handshake(ctx context.Context, cn *conn, identified func()) (cl
 func (d *dialer) logIn(ctx context.Context, cn *conn, secret string) error {
 	if secret != "" {
 		if err := d.presentSecret(ctx, cn, secret); err != nil {
-			if err = callError(proto.Request_ACCESS, "", err); d.cfg.denied != nil && errors.Is(err, ErrPermission) {
-				d.cfg.denied(err)
+			if err = callError(proto.Request_ACCESS, "", err); errors.Is(err, ErrPermission) {
+				d.denied(err)
 			}
 			return err
 		}

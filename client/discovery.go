@@ -49,8 +49,8 @@ type instanceLists struct {
 	bounds []int64
 }
 
-// Discover follows the servers of a service, such as "web" or its directory "/services/web", until ctx ends
-// or Close is called. The list is complete when Discover returns, and can be empty.
+// Discover follows the servers of a service, such as "web" or its directory "/services/web", until Close is
+// called. ctx limits only this call. The list is complete when Discover returns, and can be empty.
 func (c *Client) Discover(ctx context.Context, service string) (*Discovery, error) {
 	glob, err := serviceGlob(service)
 	if err != nil {
@@ -63,8 +63,7 @@ func (c *Client) Discover(ctx context.Context, service string) (*Discovery, erro
 	return &Discovery{m}, nil
 }
 
-// SavedDiscovery is [Client.Discover] with a copy on disk, so that the program can start while the cluster
-// is down: see [Config.SavedMirror].
+// SavedDiscovery is [Client.Discover] after [Client.WithCopy], with a client of its own: see [Config.SavedMirror].
 func (cfg Config) SavedDiscovery(ctx context.Context, uri, service string, saved SavedCopy) (*Discovery, error) {
 	glob, err := serviceGlob(service)
 	if err != nil {

@@ -120,7 +120,7 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 //	...
 //	workers := settings.Value().Workers
 //
-// After an invalid change, the mirror keeps the last valid settings. With [NewSavedCheckedMirror], the
+// After an invalid change, the mirror keeps the last valid settings. With [Client.WithCopy], the
 // program also starts while the cluster is down.
 func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
 	return func(_ context.Context, view *View) (T, error) {

@@ -8,9 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -23,20 +21,21 @@ import (
 // creates a new [View], which shares the unchanged files with the one before. Changes that arrive faster
 // than a reader takes them are applied together. A Mirror is safe for concurrent use.
 type Mirror struct {
-	client *Client     // with a saved copy, nil until the mirror has connected to a node
+	client *Client
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
 	isDir  atomic.Bool // glob is the path of a directory; this stays set while the directory is empty
-	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
 
+	heals           bool // the mirror belongs to the program, and retries every error
+	ownsClient      bool // Close also closes the client
+	isProblemLogged bool // noteProblem has warned, and the mirror has not been current since
+
 	// These fields serve the warnings in mistakes.go.
-	mistakes        *mistakeLog // nil for a mirror that the package uses itself
-	pattern         store.Glob  // the compiled glob
-	isClosed        atomic.Bool // the program has called Close
-	isStaleReported atomic.Bool
-	isMissReported  atomic.Bool
+	mistakes       *mistakeLog // nil for a mirror that the package uses itself
+	pattern        store.Glob  // the compiled glob
+	isMissReported atomic.Bool
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
 	check   MirrorCheck[any] // validates each new view; may be nil
@@ -49,7 +48,6 @@ type Mirror struct {
 	rejected *RejectedError // why the check rejected the newest view from a node, or nil
 	changed  chan struct{}  // closed and replaced with each view, even a rejected one, and at the end
 	err      error          // why the mirror has ended; nil until then
-	endedAt  time.Time      // when err was set; constant from then on
 	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
 }
 
@@ -58,13 +56,10 @@ type Mirror struct {
 // error is [ErrFull]. The path of a directory stands for all files below it. A path at which there is
 // nothing yet stands for a file, so write "/dir/**" if the directory may be empty.
 //
-// The mirror lasts until ctx ends or Close is called, and then keeps its last files. So ctx must not have
-// a timeout. To limit only the start, cancel ctx from a timer that you stop afterwards:
-//
-//	ctx, cancel := context.WithCancel(ctx)
-//	timer := time.AfterFunc(5*time.Second, cancel)
-//	m, err := c.Mirror(ctx, "/config/**")
-//	timer.Stop()
+// ctx limits only this call. The mirror lasts until it or its client is closed, and then keeps its last
+// files. It retries after every error, and [Mirror.Problem] says what is wrong meanwhile. In an outage, and
+// while the nodes refuse the login, it keeps its files. While a rule forbids the glob, it has none: see
+// [View.Forbidden].
 //
 // If the nodes no longer have the changes that follow ([ErrTooLate]), the mirror reads all files
 // again. The differences then appear as changes, so every reader still gets the latest state. It
@@ -72,62 +67,96 @@ type Mirror struct {
 // replaced its own, unless a [Watch] continues there. In the last case revisions can be lower than
 // before.
 //
-// [Config.SavedMirror] returns a mirror that can start while the cluster is down, and
-// [NewCheckedMirror] one that shows only valid files.
+// After [Client.WithCopy] the mirror can start while the cluster is down. [NewCheckedMirror] returns one
+// that shows only valid files.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 	return c.startWatchedMirror(ctx, glob, nil)
 }
 
 // startWatchedMirror is Client.Mirror with a check, which may be nil.
 func (c *Client) startWatchedMirror(ctx context.Context, glob string, check MirrorCheck[any]) (*Mirror, error) {
-	m, ctx := emptyMirror(ctx, glob)
-	m.check = check
-	m.reportTo(c.conns.cfg.mistakes)
-	return c.startMirror(ctx, m, m.readAndWatch)
+	m, life := c.emptyMirror(context.WithoutCancel(ctx), glob)
+	m.heals, m.check, m.mistakes = true, check, c.conns.cfg.mistakes
+	m.pattern, _ = store.CompileGlob(glob) // a node refuses an invalid glob
+	detach := context.AfterFunc(c.conns.ctx, m.stop)
+	context.AfterFunc(life, func() { detach() })
+
+	outliveStart := context.AfterFunc(ctx, m.stop)
+	var err error
+	switch {
+	case ctx.Err() != nil:
+		err = m.wrapError(ctx.Err())
+	case c.saved != nil:
+		err = m.startWithCopy(life, *c.saved)
+	default:
+		err = m.start(life, m.readAndWatch)
+	}
+	if !outliveStart() && err == nil {
+		m.Close()
+		err = context.Canceled
+	}
+	if err != nil {
+		m.stop()
+		return nil, m.startError(ctx, err)
+	}
+	return m, nil
 }
 
-// newMirror is like Client.Mirror, but does not wait until a node has accepted the watch, which saves a
-// request. A refused watch ends the mirror, so the caller must check the mirror's error. The first read
-// is repeated while the function again returns true for its error.
+// startError returns the error of a start that has failed with err. The start runs in the mirror's own
+// context, which is merely cancelled when the client or the caller's ctx ends.
+func (m *Mirror) startError(ctx context.Context, err error) error {
+	switch {
+	case !errors.Is(err, context.Canceled) || ctx.Err() == context.Canceled:
+		return err
+	case m.client.conns.isClosed():
+		return m.wrapError(ErrClosed)
+	case ctx.Err() == nil:
+		return err
+	}
+	if why := m.latestFailure(); why != nil {
+		return m.wrapError(fmt.Errorf("%w: %w", why, ctx.Err()))
+	}
+	return m.wrapError(ctx.Err())
+}
+
+// newMirror returns a mirror for the package itself, which ends with ctx and at the first error that a new
+// read does not solve. So the caller must check the mirror's error. It does not wait until a node has
+// accepted the watch, which saves a request. The first read is repeated while the function again returns
+// true for its error.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
-	m, ctx := emptyMirror(ctx, glob)
-	return c.startMirror(ctx, m, func(ctx context.Context) (*View, *Watch, error) {
+	m, ctx := c.emptyMirror(ctx, glob)
+	err := m.start(ctx, func(ctx context.Context) (*View, *Watch, error) {
 		view, err := c.readAll(ctx, selection{glob: glob}, 0, again)
 		return view, nil, err
 	})
+	if err != nil {
+		m.stop()
+		return nil, err
+	}
+	return m, nil
 }
 
-// startMirror calls the function first for the initial view and the watch, which may be nil. It returns
-// the empty mirror m, which then follows the changes from there in the background.
-func (c *Client) startMirror(
-	ctx context.Context, m *Mirror, first func(context.Context) (*View, *Watch, error),
-) (*Mirror, error) {
-	m.client = c
+// start calls the function first for the initial view and the watch, which may be nil. The mirror then
+// follows the changes from there in the background.
+func (m *Mirror) start(ctx context.Context, first func(context.Context) (*View, *Watch, error)) error {
 	view, w, err := first(ctx)
 	if err == nil {
 		m.offerView(ctx, view)
 		err = m.Rejected()
 	}
-	if err == nil && !c.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
+	if err == nil && !m.client.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
 		err = ErrClosed
 	}
 	if err != nil {
-		m.stop()
-		return nil, m.wrapError(err)
+		return m.wrapError(err)
 	}
-	return m, nil
+	return nil
 }
 
-// emptyMirror returns a mirror without a client and a view, and the context that ends with it.
-func emptyMirror(ctx context.Context, glob string) (*Mirror, context.Context) {
+// emptyMirror returns a mirror without a view, and the context that ends with it.
+func (c *Client) emptyMirror(ctx context.Context, glob string) (*Mirror, context.Context) {
 	ctx, stop := context.WithCancel(ctx)
-	return &Mirror{glob: glob, life: ctx, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
-}
-
-// reportTo turns on the warnings of a mirror that the program reads.
-func (m *Mirror) reportTo(log *mistakeLog) {
-	m.mistakes = log
-	m.pattern, _ = store.CompileGlob(m.glob) // a node refuses an invalid glob
+	return &Mirror{client: c, glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
 }
 
 // filesGlob returns the glob that matches the mirror's files.
@@ -181,63 +210,63 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 
 // Close ends the mirror. Its last state can still be read. Waiting calls return [ErrClosed].
 func (m *Mirror) Close() {
-	m.isClosed.Store(true)
 	m.end(ErrClosed)
 	m.stop()
 	<-m.done
+	if m.ownsClient {
+		m.client.Close()
+	}
 }
 
 // Done returns a channel that is closed when the mirror has ended. Err returns the reason.
 func (m *Mirror) Done() <-chan struct{} { return m.done }
 
-// Err returns why the mirror has ended, or nil. It is [ErrClosed] after Close. Otherwise it is an error
-// that a new attempt would not solve: the end of the context, [ErrBadPath], [ErrPermission], [ErrLost]
-// for a Pinned client, or [ErrUnreachable] if Config.GiveUp is set. It is [ErrFull] if the mirror has
-// lost its node, and the others had no room for its watch, unless it has a saved copy.
+// Err returns why the mirror has ended, or nil. It matches [ErrClosed] after Close of the mirror or its
+// client, and [ErrLost] when a Pinned client has lost its connection.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
 	return err
 }
 
-// Problem returns why the files may be old, or nil: the mirror has ended, shows its saved copy, has no
-// connection or no watch, or has to read all files again. It matches [ErrNoQuorum] if the node answers,
-// but is cut off from the others. It takes some seconds to notice that, or that a node is silent. A
-// Pinned client does not notice a lost quorum, and a client with Config.Keepalive turned off notices
-// neither case. If none of this applies, Problem returns the result of [Mirror.Rejected].
+// Problem returns why the files may be old or missing, or nil: the mirror has ended, shows its saved copy,
+// has no connection or no watch, or has to read all files again. It matches [ErrPermission] while the nodes
+// refuse the login or the glob, and [ErrNoQuorum] if the node answers, but is cut off from the others. It
+// takes some seconds to notice that, or that a node is silent. A Pinned client does not notice a lost
+// quorum, and a client with Config.Keepalive turned off notices neither case. If none of this applies,
+// Problem returns the result of [Mirror.Rejected].
 func (m *Mirror) Problem() error {
-	m.mu.Lock()
-	view, err := m.view, m.err
-	if err == nil && m.behind != nil {
-		err = m.wrapError(m.behind)
-	}
-	m.mu.Unlock()
-
-	switch {
-	case err != nil:
+	view, _, err := m.latestState()
+	if err != nil {
 		return err
-	case !view.saved.IsZero():
+	}
+	if !view.saved.IsZero() {
 		return m.wrapError(fmt.Errorf("the mirror shows its saved copy, which is %v old: %w",
 			ageOf(view.saved), m.keeper.latestFailure()))
 	}
-
-	switch cn := m.client.conns.current.Load(); {
-	case cn.problem() != nil:
-		return m.wrapError(m.client.conns.latestFailure())
-	case cn.cutOff.Load():
-		return m.wrapError(cn.wrapError(ErrNoQuorum))
+	if why := m.latestFailure(); why != nil {
+		return m.wrapError(why)
 	}
 	return m.Rejected()
 }
 
-// View returns the latest state.
-func (m *Mirror) View() *View {
-	view, _, err := m.latestState()
-	m.checkRunning(err)
-	return view
+// latestFailure returns why the mirror gets no changes from a node, or nil.
+func (m *Mirror) latestFailure() error {
+	m.mu.Lock()
+	behind := m.behind
+	m.mu.Unlock()
+	switch cn := m.client.conns.current.Load(); {
+	case cn.problem() != nil:
+		return m.client.conns.latestFailure()
+	case behind != nil:
+		return behind
+	case cn.cutOff.Load():
+		return cn.wrapError(ErrNoQuorum)
+	}
+	return nil
 }
 
-// shownView is View for the package itself. It is nil until the mirror has a state.
-func (m *Mirror) shownView() *View {
+// View returns the latest state.
+func (m *Mirror) View() *View {
 	view, _, _ := m.latestState()
 	return view
 }
@@ -281,7 +310,8 @@ func (m *Mirror) awaitView(ctx context.Context, do func(*View) bool) (*View, err
 // Await waits until the mirror shows the change of revision rev, and returns the latest state. Use
 // it to see your own write in a mirror. The change must match the glob. The error matches
 // [ErrOtherCluster] if another cluster has replaced the one that made the change. It is a
-// [*RejectedError] if the files with the change did not pass the check.
+// [*RejectedError] if the files with the change did not pass the check, and matches
+// [ErrPermission] if a rule forbids them.
 func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 	_, err := m.awaitView(ctx, func(v *View) bool { return v.saved.IsZero() || m.Rejected() != nil })
 	if err != nil {
@@ -306,6 +336,9 @@ func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 	if rejected != nil {
 		return nil, m.wrapError(rejected)
 	}
+	if err == nil && view.forbidden != nil {
+		return nil, view.forbidden
+	}
 	return view, err
 }
 
@@ -318,7 +351,7 @@ func (m *Mirror) latestState() (*View, <-chan struct{}, error) {
 func (m *Mirror) setView(v *View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view, m.behind = v, nil
+	m.view = v
 	m.announceChange()
 }
 
@@ -333,7 +366,7 @@ func (m *Mirror) end(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err == nil {
-		m.err, m.endedAt = err, time.Now()
+		m.err = err
 		m.announceChange()
 	}
 }
@@ -348,66 +381,12 @@ func (m *Mirror) wrapError(err error) error { return fmt.Errorf("mirror %s: %w",
 
 // finish ends the mirror after its last work.
 func (m *Mirror) finish(why error) {
+	if m.heals && m.client.conns.isClosed() {
+		why = ErrClosed
+	}
 	m.end(m.wrapError(why))
 	m.stop()
 	close(m.done)
-}
-
-// follow applies changes until an error occurs that a retry would not solve. w is a watch of the changes
-// after the current view. If w is nil, follow opens one.
-func (m *Mirror) follow(ctx context.Context, w *Watch) error {
-	for round := 0; ; round++ {
-		begun := time.Now()
-		err := m.applyChanges(ctx, w)
-		if m.keeper != nil && errors.Is(err, ErrFull) {
-			// Wait instead of failing: a new mirror would start from the saved copy, which can be older
-			// than the current view.
-			if w, err = m.awaitRoom(ctx, err); err == nil {
-				continue
-			}
-		}
-		if !isTooLate(err) {
-			return err
-		}
-		if time.Since(begun) > stableAfter {
-			round = 0
-		}
-		m.setBehind(err)
-		hasOtherRights := errors.Is(err, errRightsChanged)
-		// A mirror with a check may reject the new files, and then save no new copy. So it drops its copy
-		// only if a file has disappeared: see below.
-		if hasOtherRights && m.check == nil {
-			m.keeper.dropCopy() // the copy may contain files that the user can no longer read
-		}
-
-		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
-		begun = time.Now()
-		view, err := m.readView(ctx, round, isTransient)
-		if err != nil {
-			return err
-		}
-		if hasOtherRights && m.check != nil && m.losesShownFile(view) {
-			m.keeper.dropCopyAt(begun)
-		}
-		m.offerView(ctx, view.asNextOf(m.latest))
-		m.keeper.noteRead(view, begun)
-		w = nil
-	}
-}
-
-// awaitRoom retries opening the mirror's watch for as long as the nodes refuse it with ErrFull. The
-// parameter full is the latest such refusal.
-func (m *Mirror) awaitRoom(ctx context.Context, full error) (*Watch, error) {
-	m.setBehind(full)
-	m.keeper.log.Warn(clientlog.WaitsForRoom, "glob", m.glob, "err", full)
-	for round := 1; sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)); round++ {
-		w, err := m.acceptedWatchAfter(ctx, m.latest)
-		if !errors.Is(err, ErrFull) {
-			m.setBehind(err)
-			return w, err
-		}
-	}
-	return nil, ctx.Err()
 }
 
 // isTooLate reports whether to read all files again because their revision is gone.
@@ -497,67 +476,6 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 	}
 	view.files, view.onDisk = newFileList(found), onDisk
 	return view, nil
-}
-
-// watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
-// no other node: reading all files again is faster, and does not move the client's other requests.
-func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
-	return m.client.newWatch(ctx, v.cluster, &watchCursor{
-		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
-	})
-}
-
-// acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.
-func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error) {
-	w, err := m.watchAfter(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	if err := w.stream.awaitAccepted(); err != nil {
-		w.Close()
-		return nil, callError(proto.Request_WATCH, m.glob, err)
-	}
-	return w, nil
-}
-
-// applyChanges applies the changes from w to the mirror as they arrive, in whole transactions, until the
-// watch fails. It then closes w. If w is nil, it first opens a watch.
-func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
-	if w == nil {
-		if w, err = m.watchAfter(ctx, m.latest); err != nil {
-			return err
-		}
-	}
-	defer w.Close()
-
-	var batch []Event
-	for {
-		if batch, err = w.NextBatch(batch); err != nil {
-			return err
-		}
-		n := wholeTransactions(batch)
-		if n == 0 {
-			continue
-		}
-
-		upTo, from := batch[n-1].Rev, w.stream.latestCluster()
-		if changes := slices.DeleteFunc(batch[:n], func(ev Event) bool { return ev.Path == "" }); len(changes) > 0 {
-			next := m.latest.withChanges(changes)
-			next.cluster = from
-			m.offerView(ctx, next)
-		}
-		m.keeper.noteApplied(from, upTo)
-		batch = slices.Delete(batch, 0, n)
-	}
-}
-
-// wholeTransactions returns how many of the changes form complete transactions.
-func wholeTransactions(changes []Event) int {
-	n := len(changes)
-	for n > 0 && changes[n-1].More {
-		n--
-	}
-	return n
 }
 
 // Views returns the latest state, and then each newer one, as an iterator. A slow loop skips the

@@ -92,7 +92,7 @@ func TestMirror(t *testing.T) {
 	})
 }
 
-// A mirror ends with its client, and with its context.
+// A mirror outlives the context of its start, and ends with its client.
 func TestMirrorEnds(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		node := startNode(t, steadyConfig())
@@ -102,8 +102,10 @@ func TestMirrorEnds(t *testing.T) {
 		assert.Equal(t, nil, err)
 		b := startMirror(t, c, "/**")
 		cancel()
-		<-a.Done()
-		assert.T(t, errors.Is(a.Err(), context.Canceled), a.Err())
+		_, err = a.Await(t.Context(), setFile(t, c, "/later", "x"))
+		assert.Equal(t, nil, err)
+		_, err = c.Mirror(ctx, "/**")
+		assert.T(t, errors.Is(err, context.Canceled), err)
 		c.Close()
 		<-b.Done()
 		assert.T(t, errors.Is(b.Err(), ErrClosed), b.Err())

@@ -145,34 +145,6 @@ func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) {
 	}
 }
 
-// shutdownTime is how long a program may keep reading its mirrors after it has cancelled their context.
-// It is the default grace period of Kubernetes.
-const shutdownTime = 30 * time.Second
-
-// checkRunning warns if the program reads a mirror that has ended for the reason err, and so gets old
-// files. That is expected after Close, and while the program shuts down.
-func (m *Mirror) checkRunning(err error) {
-	if err == nil || m.mistakes == nil || m.isClosed.Load() || m.isShuttingDown(err) || m.isStaleReported.Swap(true) {
-		return
-	}
-	args := []any{"glob", m.glob, "why", err}
-	if isAny(err, context.Canceled, context.DeadlineExceeded) {
-		args = append(args, "note", "a mirror lasts only as long as the context of the call that created it: "+
-			"pass context.WithoutCancel(ctx), and call Close")
-	}
-	m.mistakes.warnOnce("a mirror has ended, so its files no longer change", args...)
-}
-
-// isShuttingDown reports whether the mirror's end with err looks like a part of the program's shutdown: its
-// client was closed or its context was cancelled a short time ago. A plain cancel of a context with a
-// deadline does not count, because it usually follows a timeout that was meant only for the start.
-func (m *Mirror) isShuttingDown(err error) bool {
-	_, hasDeadline := m.life.Deadline()
-	isPlain := context.Cause(m.life) == context.Canceled // not errors.Is: the cause of a signal matches Canceled
-	isMeant := errors.Is(err, ErrClosed) || errors.Is(err, context.Canceled) && !(hasDeadline && isPlain)
-	return isMeant && time.Since(m.endedAt) < shutdownTime
-}
-
 // checkCovered warns if the program looks for a path that the mirror can never have.
 func (m *Mirror) checkCovered(path string) {
 	if m == nil || m.mistakes == nil || m.pattern.Match(path) && !hasWildcard(path) {

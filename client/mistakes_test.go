@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"log"
 	"log/slog"
@@ -67,19 +66,6 @@ func loadSlip[T any](want string) slip {
 	return slip{want, func(ctx context.Context, c *Client) error { return errorOf(Load(ctx, c, "/app", *new(T))) }}
 }
 
-// mirrorSlip reads a mirror of /flags/** whose context has ended in the way of end.
-func mirrorSlip(want string, end func(context.Context) (context.Context, func())) slip {
-	return slip{want, func(ctx context.Context, c *Client) error {
-		ctx, stop := end(ctx)
-		m, err := c.Mirror(ctx, "/flags/**")
-		if stop(); err == nil {
-			<-m.Done()
-			m.Get("/flags/pay")
-		}
-		return err
-	}}
-}
-
 var slips = map[string]slip{
 	"Mirror below a file": {"file=/file", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Mirror(ctx, "/file/**"))
@@ -87,23 +73,6 @@ var slips = map[string]slip{
 	"Mirror.Get of a relative name": {"glob=/flags/** path=pay", func(ctx context.Context, c *Client) error {
 		m, err := c.Mirror(ctx, "/flags/**")
 		m.Get("pay")
-		return err
-	}},
-	"mirror with a timeout for its start": mirrorSlip("only as long as the context",
-		func(ctx context.Context) (context.Context, func()) { return context.WithTimeout(ctx, time.Minute) }),
-	"mirror whose timeout passes": mirrorSlip("deadline exceeded",
-		func(ctx context.Context) (context.Context, func()) {
-			ctx, cancel := context.WithTimeout(ctx, time.Minute)
-			return ctx, func() { <-ctx.Done(); cancel() }
-		}),
-	"mirror whose context was cancelled long ago": {"a mirror has ended", func(ctx context.Context, c *Client) error {
-		ctx, cancel := context.WithCancel(ctx)
-		m, err := c.Mirror(ctx, "/flags/**")
-		cancel()
-		for range 60 {
-			time.Sleep(time.Second)
-			m.Get("/flags/pay")
-		}
 		return err
 	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
@@ -164,11 +133,8 @@ var slips = map[string]slip{
 		<-first.Done()
 		return errors.Join(err, first.Close(ctx), second.Close(ctx))
 	}},
-	"RegisterInBackground a relative path": {`must begin with \"/\"`, func(ctx context.Context, c *Client) error {
-		cfg := Config{DialContext: c.conns.cfg.DialContext, mistakes: c.conns.cfg.mistakes}
-		r, err := cfg.RegisterInBackground(c.Addr(), "services/web", "a", []byte("a"), HealthCheck{})
-		<-r.Done()
-		return errors.Join(err, r.Close(ctx))
+	"RegisterInBackground a relative path": {`must begin with "/"`, func(_ context.Context, c *Client) error {
+		return errorOf(c.RegisterInBackground("services/web", "a", []byte("a"), HealthCheck{}))
 	}},
 	"Drain without a unit": {"the wait of Drain", func(ctx context.Context, c *Client) error {
 		r, err := c.Register(ctx, "/services/new", "a", []byte("10.0.0.1:80"))
@@ -301,43 +267,10 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		setFile(t, c, "/flags/pay", "false")
 
 		signal(errors.New("terminated signal received"))
-		<-m.Done()
 		m.Get("/flags/pay")
 		assert.Equal(t, nil, errors.Join(r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
 	})
 	assert.Equal(t, "", takeLog())
-}
-
-// A server reads its mirrors until its last request has ended.
-func TestReadDuringShutdownIsQuiet(t *testing.T) {
-	takeLog := captureDefaultLog(t)
-	virtual.Run(t, func(t *testing.T) {
-		c := dialClient(t, Config{}, startSlipNode(t))
-		limited, stop := context.WithTimeout(t.Context(), time.Hour)
-		defer stop()
-		ofSignal := fmt.Errorf("terminated signal received: %w", context.Canceled) // as in signal.NotifyContext
-		for _, end := range []struct {
-			parent context.Context
-			cause  error
-		}{{t.Context(), nil}, {t.Context(), ofSignal}, {limited, ofSignal}} {
-			ctx, cancel := context.WithCancelCause(end.parent)
-			m := require.Value(c.Mirror(ctx, "/flags/**"))(t)
-			cancel(end.cause)
-			time.Sleep(20 * time.Second)
-			assert.NotEqual(t, nil, m.Err())
-			m.Get("/flags/pay")
-			assert.Equal(t, "", takeLog(), end.cause)
-		}
-
-		m := require.Value(c.Mirror(t.Context(), "/flags/**"))(t)
-		c.Close()
-		<-m.Done()
-		m.Get("/flags/pay")
-		assert.Equal(t, "", takeLog())
-		time.Sleep(shutdownTime)
-		m.Get("/flags/pay")
-		require.Contains(t, takeLog(), "a mirror has ended")
-	})
 }
 
 func TestCandidateWithoutPermissionWarnsOnce(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -27,30 +26,44 @@ type SavedCopy struct {
 	File string
 
 	// Wait is how long the mirror tries to get the files from the cluster before it starts with the
-	// copy. Default: 3 s.
+	// copy. It counts from the start of the client's earliest such mirror that still has no answer, so the
+	// waits of several mirrors do not add up. Default: 3 s.
 	Wait time.Duration
 
-	// AwaitValid makes [NewSavedCheckedMirror] wait for files that pass the check, if neither the
+	// AwaitValid makes [NewCheckedMirror] wait for files that pass the check, if neither the
 	// cluster nor the copy has such files.
 	AwaitValid bool
 }
 
-// SavedMirror returns a [Mirror] that keeps a copy of its files on disk, so that the program can
-// start while the cluster is down. It dials uri itself, and closes that connection when it ends.
-// Pinned and a negative Keepalive have no effect.
+// WithCopy returns a client whose mirror keeps a copy of its files on disk, so that the program can start
+// while the cluster is down. It applies to [Client.Mirror], [NewCheckedMirror] and [Client.Discover]. Each
+// glob needs a file of its own:
 //
-// If the cluster does not give the files within saved.Wait, the mirror starts with the copy.
-// [View.Saved] says that, and how old the files are. The mirror keeps trying, and then gives the
-// differences as changes. It also keeps trying while no node has room for its watch.
+//	c, err := client.OpenEnv()
+//	...
+//	flags, err := c.WithCopy(client.SavedCopy{File: "flags.copy"}).Mirror(ctx, "/flags/**")
+//	...
+//	stock, err := c.WithCopy(client.SavedCopy{File: "stock.copy"}).Discover(ctx, "/services/stock")
 //
-// It uses only a copy of the same glob and user that shares an address with uri, or is from the
-// cluster that answers. Without a usable copy it returns an error once saved.Wait has passed and an
-// attempt to get the files has failed. With Config.Patient it waits until ctx ends. When a node refuses
-// the secret or the glob, the mirror deletes the copy. If it shows the copy at that time, it ends with
-// [ErrPermission]. The copy stays if another cluster refuses the secret.
+// The new client shares the connection of c. Close of either closes both.
+//
+// If the cluster does not give the files within saved.Wait, the mirror starts with the copy. [View.Saved]
+// says that, and how old the files are. The mirror keeps trying, and then gives the differences as changes.
+//
+// It uses only a copy of the same glob and user that shares an address with the client, or is from the
+// cluster that answers. Without a usable copy, it waits for the cluster until ctx ends, or Config.GiveUp has
+// passed. When a node refuses the secret or the glob, the mirror deletes the copy, and a start that is still
+// waiting fails with [ErrPermission]. The copy stays if the refusal comes from another cluster.
 //
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/proto.md describes the file.
+func (c *Client) WithCopy(saved SavedCopy) *Client {
+	return &Client{conns: c.conns, durable: c.durable, saved: &saved}
+}
+
+// SavedMirror is [Client.Mirror] after [Client.WithCopy], with a client of its own that the mirror's Close
+// closes. Pinned and a negative Keepalive have no effect. Without a usable copy and without Config.Patient,
+// it returns an error once saved.Wait has passed and an attempt to get the files has failed.
 func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
 	return cfg.startSavedMirror(ctx, uri, glob, saved, nil)
 }
@@ -59,36 +72,57 @@ func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved Saved
 func (cfg Config) startSavedMirror(
 	ctx context.Context, uri, glob string, saved SavedCopy, check MirrorCheck[any],
 ) (*Mirror, error) {
-	u, err := cfg.ParseURI(uri)
+	cfg.Pinned, cfg.Keepalive = false, max(cfg.Keepalive, 0)
+	c, err := cfg.open(ctx, uri)
 	if err != nil {
 		return nil, err
 	}
-	file, err := savedcopy.Open(saved.File, cfg.sourceOf(u, glob))
+	c.conns.copies.failsFast = !cfg.Patient
+	m, err := c.WithCopy(saved).startWatchedMirror(ctx, glob, check)
 	if err != nil {
+		c.Close()
 		return nil, err
 	}
-
-	own := cfg
-	own.Patient, own.Pinned, own.Keepalive = false, false, max(cfg.Keepalive, 0)
-	own = own.withDefaults()
-	own.mistakes.checkLimitUnit("SavedCopy.Wait", saved.Wait)
-
-	m, ctx := emptyMirror(ctx, glob)
-	m.check = check
-	m.reportTo(own.mistakes)
-	m.keeper = &copyKeeper{
-		mirror: m, file: file, log: own.Log, awaitsValid: saved.AwaitValid,
-		live: make(chan struct{}), failed: make(chan struct{}), wake: make(chan struct{}, 1),
-	}
-	own.denied = m.keeper.noteRefusal
-	go func() { m.finish(m.keeper.runMirror(ctx, own, uri)) }()
-
-	if err := m.keeper.awaitFirstView(ctx, cmp.Or(saved.Wait, DefaultSavedWait), cfg.Patient); err != nil {
-		m.Close()
-		return nil, err
-	}
+	m.ownsClient = true
 	return m, nil
 }
+
+// startWithCopy starts a mirror that has a saved copy. It returns when the mirror has a view.
+func (m *Mirror) startWithCopy(ctx context.Context, saved SavedCopy) error {
+	conns := m.client.conns
+	source := savedcopy.Source{Addresses: conns.copies.addrs, Glob: m.glob, User: userOf(*conns.dialer.secret.Load())}
+	file, err := savedcopy.Open(saved.File, source)
+	if err != nil {
+		return err
+	}
+	m.mistakes.checkLimitUnit("SavedCopy.Wait", saved.Wait)
+	k := &copyKeeper{
+		mirror: m, file: file, awaitsValid: saved.AwaitValid, begun: time.Now(),
+		live: make(chan struct{}), failed: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+	}
+	m.keeper = k
+	waited, err := conns.copies.addKeeper(k)
+	if err != nil {
+		return m.wrapError(err)
+	}
+	if !conns.startBackground(func() { m.finish(k.runMirror(ctx)) }) {
+		conns.copies.removeKeeper(k)
+		return m.wrapError(ErrClosed)
+	}
+
+	wait, least := cmp.Or(saved.Wait, DefaultSavedWait), time.Duration(0)
+	if conns.current.Load().problem() == nil {
+		least = min(wait, leastConnectedWait)
+	}
+	if err = k.awaitFirstView(ctx, max(wait-waited, least)); err != nil {
+		m.Close()
+	}
+	return err
+}
+
+// leastConnectedWait is how long a mirror waits for a connected node, even if other mirrors have used up
+// SavedCopy.Wait. They may only be slow because they have many files.
+const leastConnectedWait = 250 * time.Millisecond
 
 // SaveErr returns why the latest attempt to write or delete the saved copy has failed, or nil. The
 // mirror tries again every few seconds.
@@ -101,9 +135,8 @@ func (m *Mirror) SaveErr() error {
 	return m.keeper.saveErr
 }
 
-// sourceOf returns the addresses, glob and user that a saved copy must match. The result contains no
-// secret.
-func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
+// addrsOfCopy returns the addresses that a saved copy must match. They contain no secret.
+func (cfg Config) addrsOfCopy(u *URI) []string {
 	addrs := slices.Clone(u.Addrs)
 	if boot, err := parseURI(cfg.Boot); err == nil && u.Cluster != "" {
 		for _, addr := range boot.Addrs {
@@ -111,7 +144,7 @@ func (cfg Config) sourceOf(u *URI, glob string) savedcopy.Source {
 		}
 	}
 	slices.Sort(addrs)
-	return savedcopy.Source{Addresses: slices.Compact(addrs), Glob: glob, User: userOf(cmp.Or(u.Secret, cfg.Secret))}
+	return slices.Compact(addrs)
 }
 
 // readRoot returns the id that the cluster of a view had before any recovery, or "" if its nodes do
@@ -152,9 +185,9 @@ const (
 // check rejects the latest state.
 type copyKeeper struct {
 	mirror *Mirror
-	log    *slog.Logger
+	begun  time.Time     // when the mirror was started
 	live   chan struct{} // closed when the mirror has a view from a node, and has tried to save it
-	failed chan struct{} // closed when failure is set
+	failed chan struct{} // cap 1: signals a failed attempt to get the first view from a node
 	wake   chan struct{} // cap 1: signals a change of the field confirmed
 
 	awaitsValid bool // wait for files that pass the mirror's check, instead of failing
@@ -164,7 +197,6 @@ type copyKeeper struct {
 	written *View // the view in the file, or nil
 
 	mu        sync.Mutex
-	failure   error     // why the latest attempt to get the files from a node has failed
 	saveErr   error     // the error of the latest write or deletion of the copy
 	dropped   time.Time // when the copy was deleted last
 	confirmed time.Time // when the view was last known to be current; zeroed by dropCopy
@@ -182,30 +214,38 @@ type position struct {
 }
 
 // awaitFirstView returns when the mirror has a view, from a node or from the copy.
-func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration, patient bool) error {
+func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration) error {
+	m, conns := k.mirror, k.mirror.client.conns
 	timeout := time.After(wait)
-	var failed <-chan struct{}
+	var failed, startFailed <-chan struct{}
 	var unusable error
 	for {
 		select {
 		case <-k.live:
-			_, err := k.mirror.awaitView(context.WithoutCancel(ctx), func(v *View) bool { return v != nil })
+			_, err := m.awaitView(context.WithoutCancel(ctx), func(v *View) bool { return v != nil })
 			return err
-		case <-k.mirror.done:
-			return k.mirror.Err()
-		case <-failed:
-			return k.mirror.wrapError(fmt.Errorf("%w; no saved copy can be used: %v", k.latestFailure(), unusable))
+		case <-m.done:
+			return m.Err()
 		case <-timeout:
+			if unusable = k.showCopy(ctx); unusable == nil {
+				return m.Err()
+			}
+			if failed = k.failed; conns.copies.failsFast {
+				startFailed = conns.startFailed
+			} else {
+				m.mistakes.warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
+			}
+			continue
+		case <-startFailed:
+			if startFailed = nil; conns.hasConnected() {
+				continue
+			}
+		case <-failed:
+			if _, _, gaveUp := conns.latestConn(); gaveUp == nil && !conns.copies.failsFast {
+				continue
+			}
 		}
-
-		if unusable = k.showCopy(ctx); unusable == nil {
-			return k.mirror.Err()
-		}
-		if patient {
-			k.mirror.mistakes.warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
-		} else {
-			failed = k.failed
-		}
+		return m.wrapError(fmt.Errorf("%w; no saved copy can be used: %v", k.latestFailure(), unusable))
 	}
 }
 
@@ -215,14 +255,14 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 	defer k.fileMu.Unlock()
 	k.mirror.checkMu.Lock()
 	defer k.mirror.checkMu.Unlock()
-	if k.mirror.shownView() != nil {
+	if k.mirror.View() != nil || k.mirror.Err() != nil {
 		return nil
 	}
 	k.mu.Lock()
 	refused := !k.dropped.IsZero()
 	k.mu.Unlock()
 	if refused {
-		return errors.New("a node has refused the secret")
+		return errors.New("a node has refused the secret or the glob")
 	}
 	content, err := k.file.Read(cmp.Or(k.mirror.latest, new(View)).root)
 	if err != nil {
@@ -251,26 +291,20 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 // ageOf returns the whole seconds since a time. It is 0 if the clock was set back before that time.
 func ageOf(t time.Time) time.Duration { return max(time.Since(t), 0).Truncate(time.Second) }
 
-// runMirror connects the mirror, and follows the changes. It returns why the mirror has to end,
-// after the last write of the copy.
-func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err error) {
+// runMirror reads the mirror's files from a node, and follows the changes. It returns why the mirror has to
+// end, after the last write of the copy.
+func (k *copyKeeper) runMirror(ctx context.Context) error {
 	m := k.mirror
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer func() {
 		stop()
 		running.Wait()
-		if m.client != nil {
-			m.client.Close()
-		}
-		isRejection := errors.As(err, new(*RejectedError)) // an ErrPermission from the check is not a node's refusal
-		if errors.Is(err, ErrPermission) && !isRejection && !k.isFromOtherCluster(err) {
-			k.dropCopy()
-		}
 		k.saveView()
+		m.client.conns.copies.removeKeeper(k)
 	}()
 
-	w, err := k.becomeLive(ctx, cfg, uri)
+	w, err := k.becomeLive(ctx)
 	if err != nil {
 		return err
 	}
@@ -285,54 +319,54 @@ func (k *copyKeeper) runMirror(ctx context.Context, cfg Config, uri string) (err
 	return m.follow(ctx, w)
 }
 
-// becomeLive gives the mirror its first view from a node, and returns the watch of later changes.
-// It tries again as long as waiting can help.
-func (k *copyKeeper) becomeLive(ctx context.Context, cfg Config, uri string) (*Watch, error) {
-	for round := 0; sleep(ctx, backoff(round, cfg.MaxBackoff)); round++ {
-		w, err := k.tryLive(ctx, cfg, uri)
+// becomeLive gives the mirror its first view from a node, and returns the watch of later changes. Once the
+// mirror shows its copy, it retries every error. Before that, it retries only those of an outage.
+func (k *copyKeeper) becomeLive(ctx context.Context) (*Watch, error) {
+	m, conns := k.mirror, k.mirror.client.conns
+	for round := 0; sleep(ctx, backoff(round, conns.cfg.MaxBackoff)); round++ {
+		begun, login := time.Now(), conns.current.Load().login.Load()
+		view, w, err := m.readAndWatch(ctx)
+		if err == nil {
+			conns.copies.noteAnswer(k)
+			m.isProblemLogged = false
+			m.offerView(ctx, view)
+			k.noteRead(view, begun)
+			return w, nil
+		}
 		if ctx.Err() != nil {
 			break
 		}
-		if errors.Is(err, ErrPermission) || !isTransient(err) &&
-			!isAny(err, ErrUnreachable, ErrNoCluster, ErrFull, ErrLost, context.DeadlineExceeded) {
-			return w, err
-		}
 
-		k.mu.Lock()
-		if k.failure = err; round == 0 {
-			close(k.failed)
+		m.handleDenial(ctx, err, login)
+		isOutage := !errors.Is(err, ErrPermission) && (isTransient(err) || isAny(err, ErrUnreachable, ErrFull, ErrLost))
+		switch {
+		case m.isFinal(ctx, err), !isOutage && k.failStart(err):
+			return nil, err
+		case isOutage:
+			m.setBehind(err)
+		default:
+			m.noteProblem(err)
 		}
-		k.mu.Unlock()
+		notify(k.failed)
 	}
 	return nil, fmt.Errorf("%w: %w", k.latestFailure(), ctx.Err())
 }
 
-// tryLive tries once to connect, to read the mirror's files from a node, and to open the watch of their
-// changes.
-func (k *copyKeeper) tryLive(ctx context.Context, cfg Config, uri string) (_ *Watch, err error) {
+// failStart ends a mirror that has no view yet, and reports whether it did.
+func (k *copyKeeper) failStart(why error) bool {
 	m := k.mirror
-	if m.client == nil {
-		if m.client, err = cfg.Dial(ctx, uri); err != nil {
-			return nil, err
-		}
+	m.checkMu.Lock() // showCopy holds it, too
+	defer m.checkMu.Unlock()
+	if m.View() != nil {
+		return false
 	}
-	begun := time.Now()
-	view, w, err := m.readAndWatch(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	m.offerView(ctx, view)
-	k.noteRead(view, begun)
-	return w, nil
+	m.end(m.wrapError(why))
+	return true
 }
 
 // latestFailure returns why the mirror has no view from a node yet.
 func (k *copyKeeper) latestFailure() error {
-	rejected := k.mirror.Rejected()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return cmp.Or(rejected, k.failure, errors.New("no node has returned the files in time"))
+	return cmp.Or(k.mirror.Rejected(), k.mirror.latestFailure(), errors.New("no node has returned the files in time"))
 }
 
 // askRegularly reads the cluster's revision periodically until ctx ends, to confirm that the mirror's
@@ -427,8 +461,8 @@ func (k *copyKeeper) saveView() bool {
 	k.mu.Lock()
 	confirmed := k.confirmed
 	k.mu.Unlock()
-	view := k.mirror.shownView() // read after confirmed, so that the view is at least that new
-	if confirmed.IsZero() || view == k.written && k.file.Renew(confirmed) {
+	view := k.mirror.View() // read after confirmed, so that the view is at least that new
+	if confirmed.IsZero() || view.forbidden != nil || view == k.written && k.file.Renew(confirmed) {
 		return false
 	}
 
@@ -475,25 +509,17 @@ func (k *copyKeeper) dropCopyAt(at time.Time) {
 	k.noteResult(k.file.Remove())
 }
 
-// isFromOtherCluster reports whether a refusal of the secret comes from another cluster than the one
-// that the saved copy is from. Such a refusal says nothing about access to the copy's files: for
-// example, a new empty cluster has no users.
-func (k *copyKeeper) isFromOtherCluster(refusal error) bool {
-	e, ok := errors.AsType[*Error](refusal)
-	k.fileMu.Lock()
-	defer k.fileMu.Unlock()
-	return ok && k.file.IsOfOther(e.root)
-}
-
-// noteRefusal deletes the saved copy when a node refuses the secret, even if other nodes may accept it.
-// If the mirror is showing that copy, it ends the mirror. It ignores refusals from another cluster.
-func (k *copyKeeper) noteRefusal(why error) {
-	if k.isFromOtherCluster(why) {
+// noteRefusal deletes the saved copy after a node has refused the secret or the glob. root is the id that
+// the node's cluster had before any recovery, or "". A refusal by another cluster says nothing about access
+// to the copy's files: for example, a new empty cluster has no users. k may be nil.
+func (k *copyKeeper) noteRefusal(root string) {
+	if k == nil {
 		return
 	}
-	k.dropCopy()
-	if m, view := k.mirror, k.mirror.shownView(); view != nil && !view.saved.IsZero() {
-		m.end(m.wrapError(why))
-		m.stop()
+	k.fileMu.Lock()
+	isOfOther := k.file.IsOfOther(root)
+	k.fileMu.Unlock()
+	if !isOfOther {
+		k.dropCopy()
 	}
 }

@@ -233,7 +233,8 @@ func TestSavedCopyHasNoPartOfSecret(t *testing.T) {
 	})
 }
 
-// Whenever a node refuses the user or the glob, the copy is gone, and the mirror says so.
+// Whenever a node refuses the user or the glob, the copy is gone, and the mirror says so. Only a rule hides
+// the files in memory. The mirror heals when the refusal ends.
 func TestRefusalDeletesSavedCopy(t *testing.T) {
 	for name, refuse := range map[string]func(*shop){
 		"user": func(s *shop) { assert.Equal(s.t, nil, s.admin.Del(s.t.Context(), ctl.Users+"/web", Clobber)) },
@@ -261,11 +262,18 @@ func TestRefusalDeletesSavedCopy(t *testing.T) {
 					if when == "not running" {
 						_, err = s.config().SavedMirror(t.Context(), s.addr, "/shop/**", s.saved)
 					} else {
-						<-m.Done()
-						err = m.Err()
+						time.Sleep(time.Minute)
+						err = m.Problem()
+						assert.Equal(t, map[string]int{"user": 3, "glob": 0}[name], m.View().Len())
 					}
 					assert.T(t, errors.Is(err, ErrPermission), err)
 					assert.Equal(t, "", s.copyText())
+
+					if when != "not running" {
+						s.setRules("read /shop/**")
+						poll.Until(t, "a new copy", func() bool { return m.Problem() == nil && s.copyText() != "" })
+						assert.Equal(t, 3, m.View().Len())
+					}
 				})
 			})
 		}

@@ -1,59 +1,65 @@
 package client
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"time"
+
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
-// RegisterInBackground is [Client.RegisterChecked] for a server that must start while the cluster
-// is down. It returns at once, and registers as soon as the cluster serves. Until then the state is
-// [SessionInDoubt]. The zero HealthCheck stands for none.
+// RegisterInBackground is [Client.RegisterChecked] for a server that must start while the cluster is down.
+// It returns at once, and registers as soon as the cluster serves and allows it. Until then the state is
+// [SessionInDoubt], and [Registration.Problem] says why. The zero HealthCheck stands for none.
 //
-// The registration dials uri itself, and its Close or Drain closes that connection. Pinned and
-// GiveUp have no effect. If the cluster refuses the secret, the path or the value, the registration
-// ends with that error.
+// An error means that no cluster would accept the path or the value, or that the client is closed.
+func (c *Client) RegisterInBackground(service, id string, value []byte, check HealthCheck) (*Registration, error) {
+	r, err := c.newRegistration(service, id, value, check)
+	if err == nil && !c.conns.startBackground(r.registerEventually) {
+		r.stop()
+		return nil, fmt.Errorf("register %s: %w", r.paths[listed], ErrClosed)
+	}
+	return r, err
+}
+
+// RegisterInBackground is [Client.RegisterInBackground] with a client of its own, which the registration's
+// Close or Drain closes. Pinned and GiveUp have no effect.
 func (cfg Config) RegisterInBackground(
 	uri, service, id string, value []byte, check HealthCheck,
 ) (*Registration, error) {
-	_, err := cfg.ParseURI(uri)
+	cfg.Pinned, cfg.GiveUp = false, 0
+	c, err := cfg.Open(uri)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Patient, cfg.Pinned, cfg.GiveUp = true, false, 0
-	cfg = cfg.withDefaults()
-
-	r := newRegistration(context.Background(), cfg.mistakes, service, id, value, check)
+	r, err := c.RegisterInBackground(service, id, value, check)
+	if err != nil {
+		c.Close()
+		return nil, err
+	}
 	r.ownsClient = true
-	go func() {
-		err := r.dialAndRegister(cfg, uri)
-		if err != nil { // after a success, Registration.run does this cleanup
-			r.setError(fmt.Errorf("register %s: %w", r.paths[listed], err))
-			r.warnOfEnd()
-			r.stop()
-			close(r.done)
-		}
-	}()
 	return r, nil
 }
 
-// dialAndRegister repeats the first registration until it succeeds, or is refused.
-func (r *Registration) dialAndRegister(cfg Config, uri string) (err error) {
-	r.client, err = cfg.Dial(r.life, uri)
-	if err != nil {
-		return err
+// checkInstance returns the error with which any node would refuse a registration's file.
+func checkInstance(path string, value []byte) error {
+	switch {
+	case store.CheckPath(path) != nil:
+		return explainBadPath(ErrBadPath, path, false)
+	case len(value) > proto.MaxValue:
+		return ErrValueTooLarge
 	}
-	for round := 1; ; round++ {
-		err = r.registerFirst(r.life)
-		if err == nil || r.life.Err() != nil || isFinal(err) || errors.Is(err, ErrPermission) {
-			return err
+	return nil
+}
+
+// registerEventually repeats the first registration until it succeeds, or the registration is closed.
+func (r *Registration) registerEventually() {
+	for round := 0; sleep(r.life, backoff(round, r.client.conns.cfg.MaxBackoff)); round++ {
+		err := r.registerFirst(r.life)
+		if err == nil {
+			return // Registration.run has taken over
 		}
-		if round == 1 {
-			r.logRefusal(err)
-		}
-		if !sleep(r.life, backoff(round, time.Second)) {
-			return err
-		}
+		r.noteFailure(err)
 	}
+	r.setError(ErrClosed)
+	close(r.done)
 }

@@ -11,11 +11,12 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
 // Three registrations begin during an outage. One is listed afterwards, and drains. One is closed
-// before, and one is refused.
+// before, and one is refused until a file is out of its way.
 func TestRegisterInBackground(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		node, n := startNode(t, steadyConfig()), newNetwork(t)
@@ -43,8 +44,9 @@ func TestRegisterInBackground(t *testing.T) {
 		n.resume(addr)
 		expectChange(SessionInDoubt, SessionAlive)
 		expectServices(t, c, "/web", "a 2")
-		<-refused.Done()
-		assert.T(t, errors.Is(refused.Err(), ErrNotDir), refused.Err())
+		poll.Until(t, "the refusal", func() bool { return errors.Is(refused.Problem(), ErrNotDir) })
+		assert.Equal(t, nil, c.Del(t.Context(), "/file", Clobber))
+		expectServices(t, c, "/file", "a 1")
 		assert.Equal(t, nil, refused.Close(t.Context()))
 
 		n.stall(addr)

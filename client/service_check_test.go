@@ -94,8 +94,8 @@ func TestHalfSeenMoveIsNotWrittenAgain(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n := startCluster(t, 1, steadyConfig())[0]
 		c, ctx := dialClient(t, Config{}, n.Started.Addr), shortContext(t)
-		r := newRegistration(ctx, quiet, "/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
-		r.client = c
+		r, err := c.newRegistration("/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
+		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, r.replaceSession(ctx))
 		defer r.session.Close(ctx)
 		readViews := func() [places]*View {

@@ -151,6 +151,7 @@ func (r *Registration) checkSuccessor(ctx context.Context) error {
 // the file even if the outcome is unknown.
 func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [places]int64) error {
 	r.warnIfUnusable()
+	r.mayBeListed = r.mayBeListed || want.place == listed
 	name := r.session.name
 	if !slices.Contains(r.ownerNames, name) {
 		r.ownerNames = append(r.ownerNames, name)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,26 +33,29 @@ type Registration struct {
 	wished chan struct{} // cap 1: signals a change of the field value or unhealthy
 
 	mistakes   *mistakeLog
-	ownsClient bool // set by RegisterInBackground; client and session are then nil at first
+	ownsClient bool // Close also closes the client
 
-	session    *Session // the latest session; only replaceSession changes it, under mu
-	ownerNames []string // sessions that may own the file for this registration, the latest last; at most maxSent
-	sentNote   []byte   // the metadata (wantedFile.note) of the latest write that was not refused
-	mark       markState
-	unusable   string // the last warning that warnIfUnusable has logged, or ""
+	session     *Session // the latest session, or nil at first; only replaceSession changes it, under mu
+	ownerNames  []string // sessions that may own the file for this registration, the latest last; at most maxSent
+	sentNote    []byte   // the metadata (wantedFile.note) of the latest write that was not refused
+	mark        markState
+	mayBeListed bool   // the session may own the file in the service's directory
+	unusable    string // the last warning that warnIfUnusable has logged, or ""
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
 	unhealthy string // why the service is unhealthy; "" if it is healthy
 	err       error
+	refusal   error         // why the nodes refuse to keep the file as it should be, or nil
 	written   bool          // the first registration has succeeded
-	changed   chan struct{} // closed when the field session or written changes; nil until AwaitChange needs it
+	changed   chan struct{} // closed when session, refusal or written changes; nil until AwaitChange needs it
 }
 
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until Close is
 // called, or until the client or the program ends. service is a directory, such as /services/web, or
 // the name of one in /services. The file stays during an outage of the cluster. If the cluster ends the
-// session, or the file is deleted, Register creates it again as soon as a node can be reached.
+// session, or the file is deleted, Register creates it again as soon as a node can be reached. It also keeps trying through refused logins,
+// changed rules and a full store: see [Registration.Problem].
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
 // its old session. The previous registration ends with [ErrReplaced]. Config.NoReplace prevents that.
@@ -73,8 +77,10 @@ func (c *Client) register(
 	value []byte,
 	check HealthCheck,
 ) (*Registration, error) {
-	r := newRegistration(c.conns.ctx, c.conns.cfg.mistakes, service, id, value, check)
-	r.client = c
+	r, err := c.newRegistration(service, id, value, check)
+	if err != nil {
+		return nil, err
+	}
 	if err := r.registerFirst(ctx); err != nil {
 		r.stop()
 		return nil, fmt.Errorf("register %s: %w", r.paths[listed], err)
@@ -82,24 +88,25 @@ func (c *Client) register(
 	return r, nil
 }
 
-// newRegistration returns a registration without a client, which lives at most as long as ctx.
-func newRegistration(
-	ctx context.Context, log *mistakeLog, service, id string, value []byte, check HealthCheck,
-) *Registration {
-	service = services.Dir(service)
+// newRegistration returns a registration that has not written anything yet.
+func (c *Client) newRegistration(service, id string, value []byte, check HealthCheck) (*Registration, error) {
+	log := c.conns.cfg.mistakes
 	log.checkInstanceID(service, id)
 	log.checkUnit("HealthCheck.Interval", check.Interval)
 	log.checkUnit("HealthCheck.Timeout", check.Timeout)
 	path := service + "/" + id
+	if err := checkInstance(path, value); err != nil {
+		return nil, fmt.Errorf("register %s: %w", path, err)
+	}
 	r := &Registration{
-		paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: log,
+		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: log,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
 		r.check, r.unhealthy = check.withDefaults(), notChecked
 	}
-	r.life, r.stop = context.WithCancel(ctx)
-	return r
+	r.life, r.stop = context.WithCancel(c.conns.ctx)
+	return r, nil
 }
 
 // replaceSession gives the registration a new session.
@@ -143,7 +150,9 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 		}
 		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
 	})
-	r.changeState(func() { r.written = err == nil })
+	if err == nil {
+		r.changeState(func() { r.written, r.refusal = true, nil })
+	}
 
 	if err == nil && !r.client.conns.startBackground(r.run) {
 		err = ErrClosed
@@ -166,15 +175,15 @@ func (r *Registration) Update(value []byte) {
 	notify(r.wished)
 }
 
-// State returns [SessionAlive] while the registration's session is alive, and [SessionEnded] once
-// the registration has ended. Otherwise it is in doubt: the file may be missing.
+// State returns [SessionAlive] while the registration's session is alive and no node refuses it, and
+// [SessionEnded] once the registration has ended. Otherwise it is in doubt: the file may be missing.
 func (r *Registration) State() SessionState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.err != nil:
 		return SessionEnded
-	case r.written && r.session.State() == SessionAlive:
+	case r.written && r.refusal == nil && r.session.State() == SessionAlive:
 		return SessionAlive
 	}
 	return SessionInDoubt
@@ -215,9 +224,22 @@ func (r *Registration) AwaitChange(ctx context.Context, from SessionState) (Sess
 // one lease: to wait for the deletion, call Close.
 func (r *Registration) Done() <-chan struct{} { return r.done }
 
-// Err returns why the registration has ended, or nil. It is [ErrReplaced], [ErrClosed], or a node's
-// refusal of the path or value. After [Config.RegisterInBackground], it can also be [ErrPermission] or
-// an error of Dial.
+// Problem returns why the file may be missing or old, or nil if the state is [SessionAlive]. Unless the
+// registration has ended, it keeps trying. A failed health check and a drain are no problems.
+func (r *Registration) Problem() error {
+	if r.State() == SessionAlive {
+		return nil
+	}
+	r.mu.Lock()
+	why := cmp.Or(r.err, r.refusal)
+	r.mu.Unlock()
+	if conns := r.client.conns; why == nil && conns.current.Load().problem() != nil {
+		why = conns.latestFailure()
+	}
+	return fmt.Errorf("register %s: %w", r.paths[listed], cmp.Or(why, errors.New("the cluster has not confirmed the session")))
+}
+
+// Err returns why the registration has ended, or nil. It is [ErrReplaced] or [ErrClosed].
 func (r *Registration) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -229,7 +251,7 @@ func (r *Registration) Err() error {
 func (r *Registration) Close(ctx context.Context) error {
 	r.stop()
 	<-r.done
-	if r.ownsClient && r.client != nil {
+	if r.ownsClient {
 		defer r.client.Close()
 	}
 	if r.session == nil || r.ownsClient && r.client.conns.ctx.Err() != nil {
@@ -267,18 +289,16 @@ func (r *Registration) run() {
 	if r.check != nil {
 		checks.Go(r.runChecks)
 	}
-	refused := false
 	for round := 0; ; round++ {
 		begun := time.Now()
 		err := r.keepFile()
 		if time.Since(begun) > stableAfter {
-			round, refused = 0, false
+			round = 0
 		}
-		if errors.Is(err, ErrPermission) && !refused { // keep retrying: the user's rules may change again
-			refused = true
-			r.logRefusal(err)
+		if r.noteFailure(err) {
+			r.unlistBySession()
 		}
-		if isFinal(err) || !sleep(r.life, backoff(round, time.Second)) {
+		if isAny(err, ErrReplaced, ErrClosed) || !sleep(r.life, backoff(round, time.Second)) {
 			r.setError(err) // before the session closes, or State would report "in doubt"
 			r.warnOfEnd()
 			r.session.closeAndLog(r.life)
@@ -292,20 +312,45 @@ func (r *Registration) warnOfEnd() {
 	switch err := r.Err(); {
 	case !errors.Is(err, ErrClosed):
 		r.mistakes.warnOnce("a registration has ended, so the server is not listed", "path", r.paths[listed], "why", err)
-	case !r.ownsClient && r.client.conns.isClosed():
+	case r.client.conns.isClosed():
 		r.mistakes.warnOfKind("a client was closed before its registration, so a server stays listed until the "+
 			"session's lease ends: call Registration.Close first", "path", r.paths[listed])
 	}
 }
 
-func (r *Registration) logRefusal(err error) {
-	r.mistakes.warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
+// noteFailure reports whether an attempt has failed by a refusal that a person has to resolve. If so, that
+// becomes the registration's problem, and the first one in a row is logged.
+func (r *Registration) noteFailure(err error) (isRefusal bool) {
+	if !isAnswer(err) || isTransient(err) || isAny(err, ErrRevMismatch, ErrOutcomeUnknown) {
+		return false
+	}
+	var isFirst bool
+	r.changeState(func() { isFirst, r.refusal = r.refusal == nil, err })
+	if isFirst {
+		r.mistakes.warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
+	}
+	return true
 }
 
-// isFinal reports whether err should end a registration or Election.Run, because a new attempt would not
-// help.
+// clearRefusal notes that the files are as they should be.
+func (r *Registration) clearRefusal() {
+	if r.refusal != nil { // only this goroutine writes it
+		r.changeState(func() { r.refusal = nil })
+	}
+}
+
+// unlistBySession ends the session of a listed server that is unhealthy or drained. That deletes its file,
+// although the nodes refuse the write that would move it.
+func (r *Registration) unlistBySession() {
+	if r.mayBeListed && r.wantedFile().place == unlisted {
+		r.mayBeListed = false
+		r.session.closeAndLog(r.life)
+	}
+}
+
+// isFinal reports whether err should end Election.Run, because a new attempt would not help.
 func isFinal(err error) bool {
-	return isAny(err, ErrReplaced, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
+	return isAny(err, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
 }
 
 func (r *Registration) setError(err error) {
@@ -364,6 +409,7 @@ func (r *Registration) followFiles(ctx context.Context) error {
 		if err := r.repairFiles(ctx, &views, r.wantedFile()); err != nil {
 			return err
 		}
+		r.clearRefusal()
 		if err := r.awaitWork(ctx, &changed); err != nil {
 			return err
 		}

@@ -22,15 +22,21 @@ type View struct {
 	root  string    // the cluster's id before any recovery; set only with a saved copy
 	value any       // the result of a CheckedMirror's check
 
+	forbidden error // the node's refusal, if the view is empty because a rule forbids the glob
+
 	mirror *Mirror // the mirror that has the view, or nil
 
 	// The node was asked, and has said that all changes of the glob's files up to rev are durable.
 	onDisk bool
 }
 
-// Saved reports whether the view is from the saved copy of a [Config.SavedMirror], and not from a
+// Saved reports whether the view is from the saved copy (see [Client.WithCopy]), and not from a
 // node. If so, its files may be old: they were current at the time confirmed.
 func (v *View) Saved() (confirmed time.Time, ok bool) { return v.saved, !v.saved.IsZero() }
+
+// Forbidden returns an error that matches [ErrPermission] if the view is empty because a rule forbids the
+// mirror's whole glob, and otherwise nil. A rule that forbids only some files just hides them.
+func (v *View) Forbidden() error { return v.forbidden }
 
 // asNextOf prepares v to follow old in a mirror, and returns v. It carries over the highest revision
 // from earlier clusters, so that v counts as newer even if its cluster has lower revisions.

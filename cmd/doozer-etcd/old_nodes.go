@@ -37,8 +37,9 @@ func (o *oldNodes) follow(ctx context.Context, c *client.Client) error {
 	}
 	o.note(m.View())
 	go func() {
+		defer m.Close()
 		for releases, err := range m.Views(ctx) {
-			if err == nil {
+			if err == nil && releases.Forbidden() == nil {
 				o.note(releases)
 			}
 		}

@@ -5,13 +5,15 @@ package clientlog
 // The messages of the records. They have to differ from each other.
 const (
 	Connected      = "connected"
+	NotConnected   = "the client has no connection yet, and keeps trying"
 	ConnectionLost = "connection lost"
 	OtherCluster   = "another cluster answers"
 	NotRegistered  = "a service cannot be registered"
 	Unusable       = "callers cannot use the address of a service"
 	Drained        = "a service is drained"
 	Undrained      = "a service is no longer drained"
-	WaitsForRoom   = "a mirror waits for room"
+	MirrorWaits    = "a mirror cannot follow its files, and keeps trying"
+	MirrorHealed   = "a mirror is current again"
 	StartsWithCopy = "a mirror starts with its saved copy"
 	LeftCopy       = "a mirror has left its saved copy"
 	CopyUnusable   = "no saved copy can be used"

@@ -33,6 +33,7 @@ func followClusterID(ctx context.Context, c *client.Client) (*clusterID, error) 
 	}
 
 	go func() {
+		defer m.Close()
 		for {
 			next, err := m.Next(ctx, view.Rev())
 			if err != nil {

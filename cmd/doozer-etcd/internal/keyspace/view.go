@@ -51,7 +51,9 @@ func (s *Store) Open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	s.imports, err = s.Client.Mirror(ctx, s.Dir.ImportState())
+	if s.imports, err = s.Client.Mirror(ctx, s.Dir.ImportState()); err == nil {
+		context.AfterFunc(ctx, s.imports.Close)
+	}
 	return err
 }
 

@@ -224,7 +224,7 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	changes := make(chan environment, 1)
 	go func() {
 		defer close(changes)
-		if next, err := x.nextEnviron(run, ctx); err == nil {
+		if next, err := x.nextEnviron(run); err == nil {
 			stop()
 			changes <- next
 		}
@@ -250,9 +250,9 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 
 // nextEnviron waits until the files make another environment, and then for a random part of
 // -spread. It returns the latest valid one, or an error when ctx ends.
-func (x *execution) nextEnviron(ctx, life context.Context) (next environment, err error) {
+func (x *execution) nextEnviron(ctx context.Context) (next environment, err error) {
 	for next = x.env; slices.Equal(next.vars, x.env.vars); {
-		next, err = x.awaitValid(ctx, ctx, life)
+		next, err = x.awaitValid(ctx, ctx)
 		if err != nil {
 			return environment{}, err
 		}
@@ -262,7 +262,7 @@ func (x *execution) nextEnviron(ctx, life context.Context) (next environment, er
 
 		delay, cancel := context.WithTimeout(ctx, rand.N(x.spread))
 		for delay.Err() == nil {
-			later, err := x.awaitValid(ctx, delay, life)
+			later, err := x.awaitValid(ctx, delay)
 			if err == nil {
 				next = later
 			}
@@ -273,15 +273,14 @@ func (x *execution) nextEnviron(ctx, life context.Context) (next environment, er
 }
 
 // awaitValid waits for a change after which the files make a valid environment. It prints why other
-// states are invalid, or why the mirror has failed. It takes three contexts: waiting ends the wait, and
-// is the only cause of an error; ctx ends a running -check; and life ends the mirror, which the
-// command's next run still uses.
-func (x *execution) awaitValid(ctx, waiting, life context.Context) (environment, error) {
+// states are invalid, or why the mirror has failed. It takes two contexts: waiting ends the wait, and
+// is the only cause of an error, and ctx ends a running -check.
+func (x *execution) awaitValid(ctx, waiting context.Context) (environment, error) {
 	for waiting.Err() == nil {
 		err := x.live.Next(waiting)
 		if err != nil && waiting.Err() == nil {
-			x.reportKept(ctx, err)
-			err = x.live.Reload(waiting, life, x.source.mirror)
+			x.reportKept(ctx, err) // with -local, the only connection is lost
+			<-waiting.Done()
 		}
 		if err != nil {
 			return environment{}, err

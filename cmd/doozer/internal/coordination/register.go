@@ -50,8 +50,9 @@ Otherwise /ctl/unhealthy/<path> says why.
   -stop-signal INT.
 - The file survives an outage of the cluster. If the session is lost, the
   command keeps running, and is registered again.
-- Without -start-anyway, the command starts only when the cluster serves. A
-  refused registration stops the command.
+- Without -start-anyway, the command starts only when the cluster serves, and
+  allows the registration. After the start, doozer reports a refusal, and keeps
+  trying.
 - If another process has registered the path, the command starts first. It takes
   the path over when it has run for 3 s, and passes its checks. With the same
   address, or an unusable one, it waits until the path is free.

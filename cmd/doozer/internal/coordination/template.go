@@ -213,8 +213,9 @@ func (r *rendering) followSaved(ctx context.Context) error {
 		m.Close()
 		err = reloadErr
 	default:
-		<-m.Done()
-		err = m.Err()
+		<-ctx.Done()
+		m.Close()
+		err = ctx.Err()
 	}
 	// Report the interruption, not the error of the hook that it stopped.
 	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {

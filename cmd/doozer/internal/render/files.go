@@ -65,10 +65,10 @@ func (l *Files) Paths() []string { return slices.Sorted(maps.Keys(l.files)) }
 // Value returns the value of the file at one of the Paths.
 func (l *Files) Value(path string) []byte { return l.files[path].Value }
 
-// MirrorFunc returns a mirror of a glob that lasts until ctx ends, as client.Client.Mirror does.
+// MirrorFunc returns a mirror of a glob, as client.Client.Mirror does.
 type MirrorFunc func(ctx context.Context, glob string) (*client.Mirror, error)
 
-// Load reads all files, and follows their changes until ctx ends.
+// Load reads all files, and follows their changes until Close.
 func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 	return l.loadNeeded(func(glob string) error {
 		m, err := mirror(ctx, glob)
@@ -125,10 +125,10 @@ func (l *Files) loadNeeded(load func(glob string) error) error {
 	return err
 }
 
-// MayLoadAgain reports whether another Load may succeed after an error of Next: a full node may have
-// room later, and after a permission error Load can fall back on "/**".
+// MayLoadAgain reports whether another Load may succeed after an error of Next: after a permission error,
+// Load can fall back on "/**".
 func (l *Files) MayLoadAgain(err error) bool {
-	return errors.Is(err, client.ErrFull) || l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
+	return l.glob == "" && l.needed != "/**" && errors.Is(err, client.ErrPermission)
 }
 
 // hidesCtl reports whether path is below /ctl, and no glob asked for it.
@@ -171,16 +171,21 @@ func commonDir(a, b string) string {
 }
 
 // Next waits for a change, and updates the files. If no files are being followed, it waits for the end
-// of ctx.
+// of ctx. While a rule forbids all files, they stay as they are, unless MayLoadAgain is true for that error.
 func (l *Files) Next(ctx context.Context) error {
 	if l.mirror == nil {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	for {
-		v, err := l.mirror.Next(ctx, l.view.Rev())
+	for rev := l.view.Rev(); ; {
+		v, err := l.mirror.Next(ctx, rev)
 		if err != nil {
 			return err
+		}
+		if rev = v.Rev(); l.MayLoadAgain(v.Forbidden()) {
+			return v.Forbidden()
+		} else if v.Forbidden() != nil {
+			continue
 		}
 		// A new view without changes means that the mirror has read all files again, as after a change of
 		// the access rules.
@@ -189,20 +194,6 @@ func (l *Files) Next(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// Reload loads the files again after the method Next has failed. It retries until the first context
-// ends. The files are then followed until the second context ends.
-func (l *Files) Reload(ctx, life context.Context, mirror MirrorFunc) error {
-	for wait.Sleep(ctx, reloadPause) {
-		following, end := context.WithCancel(life)
-		stop := context.AfterFunc(ctx, end)
-		if err := l.Load(following, mirror); stop() && err == nil {
-			return nil
-		}
-		end()
-	}
-	return ctx.Err()
 }
 
 // reloadPause is the delay before another attempt to load the files.

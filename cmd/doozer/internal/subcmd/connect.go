@@ -91,7 +91,7 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	case rec.Message == clientlog.NotRegistered:
 		r.inv.Report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	default:
-		r.inv.reportSavedCopy(rec)
+		r.inv.reportMirror(rec)
 	}
 	return nil
 }
@@ -218,16 +218,17 @@ func (inv *Invocation) ChooseCluster() (err error) {
 	return err
 }
 
-// reportSavedCopy prints a record of the client's log, if it is about a mirror's copy of its files on
-// the local disk.
-func (inv *Invocation) reportSavedCopy(rec slog.Record) {
+// reportMirror prints a record of the client's log, if it is about a mirror or its saved copy.
+func (inv *Invocation) reportMirror(rec slog.Record) {
 	switch rec.Message {
 	case clientlog.StartsWithCopy:
 		inv.Report("starting with the saved copy, which is %s old: %s", attribute(rec, "age"), attribute(rec, "err"))
 	case clientlog.LeftCopy:
 		inv.Report("the cluster is reachable, and the files are current")
-	case clientlog.WaitsForRoom:
+	case clientlog.MirrorWaits:
 		inv.Report("%s; waiting", attribute(rec, "err"))
+	case clientlog.MirrorHealed:
+		inv.Report("the files are current again")
 	case clientlog.CopyUnusable:
 		inv.Report("%s; no saved copy can be used: %s; waiting", attribute(rec, "err"), attribute(rec, "why"))
 	case clientlog.CopyUnwritable:

@@ -1,0 +1,205 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/proto"
+)
+
+// This file keeps a started mirror current, and repairs it after each kind of failure.
+
+// follow applies changes until the mirror has to end, and returns why. w is a watch of the changes after
+// the current view. If w is nil, follow opens one.
+func (m *Mirror) follow(ctx context.Context, w *Watch) error {
+	for round := 0; ; round++ {
+		begun := time.Now()
+		err := m.applyChanges(ctx, w)
+		if time.Since(begun) > stableAfter {
+			round = 0
+		}
+		if w, err = m.catchUp(ctx, err, round); err != nil {
+			return err
+		}
+	}
+}
+
+// isFinal reports whether err ends the mirror. A program's mirror ends only by Close, or with its client.
+// A mirror of the package itself leaves the retries to its owner.
+func (m *Mirror) isFinal(ctx context.Context, err error) bool {
+	isClientOver := errors.Is(err, ErrClosed) || m.client.conns.cfg.Pinned && errors.Is(err, ErrLost)
+	return ctx.Err() != nil || isClientOver || !m.heals && !isTooLate(err)
+}
+
+// catchUp makes the mirror current again after its watch has failed with err. It returns the next watch,
+// or nil if that has yet to be opened. An error is final.
+func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _ error) {
+	var mustRead, hasOtherRights bool
+	for ; err != nil; round++ {
+		if m.isFinal(ctx, err) {
+			return nil, err
+		}
+		m.noteProblem(err)
+		mustRead = mustRead || isAny(err, ErrTooLate, ErrPermission)
+		if errors.Is(err, errRightsChanged) {
+			// A mirror with a check may reject the new files, and then save no new copy. So it drops its copy
+			// only if a file has disappeared: see readAgain.
+			if hasOtherRights = true; m.check == nil {
+				m.keeper.dropCopy()
+			}
+		}
+
+		if !sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)) {
+			return nil, ctx.Err()
+		}
+		if mustRead {
+			err = m.readAgain(ctx, hasOtherRights || errors.Is(err, ErrPermission))
+		} else if w, err = m.acceptedWatchAfter(ctx, m.latest); err == nil {
+			m.setBehind(nil)
+		}
+	}
+	if m.isProblemLogged {
+		m.isProblemLogged = false
+		m.client.conns.cfg.Log.Info(clientlog.MirrorHealed, "glob", m.glob)
+	}
+	return w, nil
+}
+
+// noteProblem makes err the mirror's problem. It warns once until the mirror is current again, unless a
+// new read is all that the mirror needs.
+func (m *Mirror) noteProblem(err error) {
+	m.setBehind(err)
+	if isTooLate(err) {
+		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
+	} else if !m.isProblemLogged {
+		m.isProblemLogged = true
+		m.mistakes.warn(clientlog.MirrorWaits, "glob", m.glob, "err", err)
+	}
+}
+
+// readAgain replaces the mirror's view by a new read of all files.
+func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
+	begun, login := time.Now(), m.client.conns.current.Load().login.Load()
+	view, err := m.readView(ctx, 0, isTransient)
+	if err != nil {
+		m.handleDenial(ctx, err, login)
+		return err
+	}
+	if hasOtherRights && m.check != nil && m.losesShownFile(view) {
+		m.keeper.dropCopyAt(begun)
+	}
+	m.offerView(ctx, view.asNextOf(m.latest))
+	m.keeper.noteRead(view, begun)
+	return nil
+}
+
+// handleDenial deletes the saved copy if a read has failed with ErrPermission. If a rule has caused that,
+// it also hides the files. A refused login says nothing about the files, so they stay in memory.
+//
+// A node gives the same answer in both cases, but tells its revision to every valid login. sentWith is the
+// connection's login before the read.
+func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *login) {
+	refusal, ok := errors.AsType[*Error](denial)
+	if !m.heals || !ok || !errors.Is(denial, ErrPermission) {
+		return
+	}
+	if errors.Is(denial, ErrUnreachable) { // the handshakes have failed
+		m.keeper.noteRefusal(refusal.root)
+		return
+	}
+
+	cn := m.client.conns.current.Load()
+	rev, err := m.client.Rev(ctx)
+	if errors.Is(err, ErrPermission) {
+		m.keeper.noteRefusal("")
+	}
+	// With a login that is newer than the read, the next read decides.
+	if err != nil || cn != m.client.conns.current.Load() || sentWith != nil && sentWith != cn.login.Load() {
+		return
+	}
+	empty := &View{rev: rev, readRev: rev, cluster: cn.cluster, forbidden: m.wrapError(denial), mirror: m}
+	if m.keeper != nil {
+		empty.root, _ = m.client.readRoot(ctx, empty) // an unknown cluster counts as that of the copy
+		m.keeper.noteRefusal(empty.root)
+	}
+	m.hideFiles(empty, denial)
+}
+
+// hideFiles shows an empty view, because a rule forbids the glob. The check does not see that view: it
+// would take the lack of files for a wish to use the defaults. So its last result stays.
+func (m *Mirror) hideFiles(empty *View, denial error) {
+	m.checkMu.Lock()
+	defer m.checkMu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.behind = denial; m.view == nil || m.view.forbidden != nil && m.rejected == nil {
+		return
+	}
+	empty.value = m.view.value
+	m.view, m.latest, m.rejected = empty.asNextOf(m.view), empty, nil
+	m.announceChange()
+}
+
+// watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
+// no other node: reading all files again is faster, and does not move the client's other requests.
+func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
+	return m.client.newWatch(ctx, v.cluster, &watchCursor{
+		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
+	})
+}
+
+// acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.
+func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error) {
+	w, err := m.watchAfter(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.stream.awaitAccepted(); err != nil {
+		w.Close()
+		return nil, callError(proto.Request_WATCH, m.glob, err)
+	}
+	return w, nil
+}
+
+// applyChanges applies the changes from w to the mirror as they arrive, in whole transactions, until the
+// watch fails. It then closes w. If w is nil, it first opens a watch.
+func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
+	if w == nil {
+		if w, err = m.watchAfter(ctx, m.latest); err != nil {
+			return err
+		}
+	}
+	defer w.Close()
+
+	var batch []Event
+	for {
+		if batch, err = w.NextBatch(batch); err != nil {
+			return err
+		}
+		n := wholeTransactions(batch)
+		if n == 0 {
+			continue
+		}
+
+		upTo, from := batch[n-1].Rev, w.stream.latestCluster()
+		if changes := slices.DeleteFunc(batch[:n], func(ev Event) bool { return ev.Path == "" }); len(changes) > 0 {
+			next := m.latest.withChanges(changes)
+			next.cluster = from
+			m.offerView(ctx, next)
+		}
+		m.keeper.noteApplied(from, upTo)
+		batch = slices.Delete(batch, 0, n)
+	}
+}
+
+// wholeTransactions returns how many of the changes form complete transactions.
+func wholeTransactions(changes []Event) int {
+	n := len(changes)
+	for n > 0 && changes[n-1].More {
+		n--
+	}
+	return n
+}

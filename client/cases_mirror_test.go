@@ -28,7 +28,7 @@ type mirrorStep struct {
 	Partial     bool               // the revision has more changes
 	End         string
 	Differences map[string][2]*string // the values before and after; none: there is nothing new yet
-	Error       string                // why the mirror ends
+	Error       string                // why the mirror has no files
 }
 
 type caseFile struct {
@@ -78,7 +78,8 @@ func (c *mirrorCase) play(t *testing.T) {
 		old := change.View
 		change, err, _ = next()
 		if step.Error != "" {
-			assert.T(t, step.Error == "Denied" && errors.Is(err, ErrPermission), err)
+			assert.T(t, step.Error == "Denied" && err == nil && change.View.Len() == 0, err)
+			assert.T(t, errors.Is(change.View.Forbidden(), ErrPermission) && errors.Is(m.Problem(), ErrPermission))
 			return
 		}
 		assert.Equal(t, nil, err)
@@ -106,6 +107,11 @@ func (s *mirrorStep) send(node *fakeNode, watch *proto.Request) *proto.Request {
 		node.send(refusalOf(watch, proto.Response_TOO_LATE, ""))
 	case s.End == "DENIED":
 		node.send(refusalOf(watch, proto.Response_OTHER, "permission denied"))
+		r := answerTo(node.expect(proto.Request_REV), 3)
+		r.Rev = new(int64(100))
+		node.send(r)
+		node.send(refusalOf(node.expect(proto.Request_WALK), proto.Response_OTHER, "permission denied"))
+		node.send(answerTo(node.expect(proto.Request_GET), 3)) // the login is valid
 	case s.Changes != nil:
 		paths := slices.Sorted(maps.Keys(s.Changes))
 		for i, path := range paths {

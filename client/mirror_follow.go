@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/clientlog"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
 
@@ -99,8 +100,8 @@ func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
 // handleDenial deletes the saved copy if a read has failed with ErrPermission. If a rule has caused that,
 // it also hides the files. A refused login says nothing about the files, so they stay in memory.
 //
-// A node gives the same answer in both cases, but tells its revision to every valid login. sentWith is the
-// connection's login before the read.
+// A node gives the same answer in both cases, but lets every valid login read the cluster's name. sentWith is
+// the connection's login before the read.
 func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *login) {
 	refusal, ok := errors.AsType[*Error](denial)
 	if !m.heals || !ok || !errors.Is(denial, ErrPermission) {
@@ -112,10 +113,11 @@ func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *login
 	}
 
 	cn := m.client.conns.current.Load()
-	rev, err := m.client.Rev(ctx)
+	_, _, err := m.client.Get(ctx, ctl.Name)
 	if errors.Is(err, ErrPermission) {
 		m.keeper.noteRefusal("")
 	}
+	rev := cn.cluster.seen.Load() // at least the revision of the refused read
 	// With a login that is newer than the read, the next read decides.
 	if err != nil || cn != m.client.conns.current.Load() || sentWith != nil && sentWith != cn.login.Load() {
 		return

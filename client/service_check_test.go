@@ -169,8 +169,8 @@ func TestRegisterChecked(t *testing.T) {
 
 		large := registerChecked(t, c, "a", "x", newSwitchedCheck("").check())
 		large.Update(make([]byte, 2<<20))
-		waitForEnd(t, "the registration of what is too large", large.Done())
-		assert.T(t, errors.Is(large.Err(), ErrValueTooLarge), large.Err())
+		poll.Until(t, "the refusal", func() bool { return errors.Is(large.Problem(), ErrValueTooLarge) })
+		assert.Equal(t, nil, large.Close(shortContext(t)))
 
 		_, err := c.RegisterChecked(shortContext(t), "/services", "web", nil, HealthCheck{})
 		assert.T(t, err != nil && strings.Contains(err.Error(), "has no function"), err)

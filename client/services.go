@@ -91,6 +91,7 @@ func (c *Client) register(
 // newRegistration returns a registration that has not written anything yet.
 func (c *Client) newRegistration(service, id string, value []byte, check HealthCheck) (*Registration, error) {
 	log := c.conns.cfg.mistakes
+	service = services.Dir(service)
 	log.checkInstanceID(service, id)
 	log.checkUnit("HealthCheck.Interval", check.Interval)
 	log.checkUnit("HealthCheck.Timeout", check.Timeout)

@@ -86,9 +86,6 @@ func TestRegistry(t *testing.T) {
 
 		_, err = c.Register(shortContext(t), "/services/web/a", "x", nil)
 		assert.T(t, errors.Is(err, ErrNotDir), err)
-		a.Update(make([]byte, 2<<20))
-		waitForEnd(t, "the registration of what is too large", a.Done())
-		assert.T(t, errors.Is(a.Err(), ErrValueTooLarge), a.Err())
 		assert.Equal(t, nil, a.Close(shortContext(t)))
 		c.Close()
 		noneLeft(t)
@@ -219,16 +216,19 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 	})
 }
 
-// When a registration has ended its file is gone, even if the reason was a refused value or another
-// program.
+// When a registration has ended its file is gone, even if the reason was another program. A refused value
+// does not end it.
 func TestRegistrationEndsWithItsFile(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		nodes := startCluster(t, 1, steadyConfig())
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		r := registerService(t, c, "a", "x")
 		r.Update(make([]byte, 2<<20))
-		waitForEnd(t, "the registration", r.Done())
-		assert.T(t, errors.Is(r.Err(), ErrValueTooLarge), r.Err())
+		poll.Until(t, "the refusal", func() bool { return errors.Is(r.Problem(), ErrValueTooLarge) })
+		r.Update([]byte("y"))
+		poll.UntilNil(t, "the next value", r.Problem)
+		expectServices(t, c, "/services/web", "a y")
+		assert.Equal(t, nil, r.Close(t.Context()))
 		assert.Equal(t, 0, nodes[0].countWaiting(ctl.Sessions), "sessions")
 		poll.Until(t, "its file is gone", func() bool { return !nodes[0].hasFile("/services/web/a") })
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/recovery"
@@ -195,15 +196,15 @@ func (n *node) changeMembers(p *api.Proposal) (rev int64, err error) {
 // after a forced quorum, or if the stored tree is from a time when locks did not wait for the disks.
 // Unless the tree is known to have all locks (recovery.HasAllLocks), no new ephemeral file is created
 // until the lease of all such holders has passed. The node that takes such a write parks it, so that its
-// client only waits longer.
+// client only waits longer. Registrations of servers do not wait: see services.Registers.
 
-// awaitGrants parks a write that creates an ephemeral file while the cluster grants no locks.
+// awaitGrants parks a write that may take a lock while the cluster grants no locks.
 func (n *node) awaitGrants(p *api.Proposal) error {
 	if n.granting.Load() {
 		return nil
 	}
 	v := n.st.View()
-	if recovery.MayGrant(v) || !createsEphemeral(v, p.Mutation) {
+	if recovery.MayGrant(v) || !mayTakeLock(v, p.Mutation) {
 		return nil
 	}
 
@@ -216,9 +217,9 @@ func (n *node) awaitGrants(p *api.Proposal) error {
 	return api.ErrReadonly
 }
 
-// createsEphemeral reports whether a mutation creates a file that ends with a session: a file with an
-// entry in ctl.Links, or a lock as clients made it in 2011.
-func createsEphemeral(v store.View, mutation []byte) bool {
+// mayTakeLock reports whether a mutation creates a file that its client can treat as a lock: a file with an
+// entry in ctl.Links that is no registration, or a lock as clients made it in 2011.
+func mayTakeLock(v store.View, mutation []byte) bool {
 	steps, err := store.DecodeSteps(mutation)
 	return err == nil && slices.ContainsFunc(steps, func(s store.Step) bool {
 		path, linked := strings.CutPrefix(s.Path, ctl.Links)
@@ -226,7 +227,7 @@ func createsEphemeral(v store.View, mutation []byte) bool {
 			return false
 		}
 		_, rev := v.Get(path)
-		return rev == store.Missing
+		return rev == store.Missing && !(linked && services.Registers(steps, path, string(s.Value)))
 	})
 }
 

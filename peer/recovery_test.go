@@ -405,7 +405,7 @@ func TestLocksAfterPowerCut(t *testing.T) {
 }
 
 // New ephemeral files wait until no client can believe in a lock that the recovery has lost.
-// All other writes continue.
+// Registrations and all other writes continue.
 func TestParkedGrants(t *testing.T) {
 	r := start(t, testConfig())
 	c := r.dial(t)
@@ -440,9 +440,14 @@ func TestParkedGrants(t *testing.T) {
 	assert.Equal(t, nil, err)
 	_, err = c.Set(t.Context(), "/plain", client.Missing, nil)
 	assert.Equal(t, nil, err)
+	server, err := c.Register(t.Context(), "/workers", "a", []byte("a:1"))
+	assert.Equal(t, nil, err)
+	defer server.Close(t.Context())
+	_, err = c.SetFor(t.Context(), "/services/web/a", client.Clobber, []byte("a:1"), time.Hour)
+	assert.Equal(t, nil, err)
 	granted := make(chan error, 2)
 	go func() {
-		_, err := s.Set(t.Context(), "/new", client.Missing, nil)
+		_, err := s.Set(t.Context(), "/services/db/primary", client.Missing, []byte("a:1"))
 		granted <- err
 	}()
 	go func() {
@@ -454,7 +459,7 @@ func TestParkedGrants(t *testing.T) {
 		defer held.mu.Unlock()
 		return len(held.waiting) == 2
 	})
-	assert.Equal(t, "", r.file("/new"))
+	assert.Equal(t, "", r.file("/services/db/primary"))
 	go r.node.releaseGrants(t.Context())
 	assert.Equal(t, 0, len(granted))
 	set(ctl.Begun, "OLDER "+id+" 1 serving granting")

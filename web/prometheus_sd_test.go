@@ -7,6 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
 
@@ -40,4 +41,14 @@ func TestPrometheusSD(t *testing.T) {
 	for _, query := range []string{"?dir=other", "?dir=/", "?name=web"} {
 		assert.Equal(t, http.StatusBadRequest, get(t, url+query).StatusCode, query)
 	}
+}
+
+// Prometheus keeps its targets while servers register again after a restore.
+func TestPrometheusSDFailsWhileRelisting(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	_, url := start(t, Config{Store: w.Store})
+	w.set(ctl.Begun, "OLD NEW 1 serving")
+	assert.Equal(t, http.StatusServiceUnavailable, get(t, url+"/v1/prometheus-sd").StatusCode)
+	w.set(ctl.Begun, "OLD NEW 1 serving granting")
+	assert.Equal(t, "[]\n", body(t, get(t, url+"/v1/prometheus-sd")))
 }

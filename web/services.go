@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"path"
 	"strings"
 	"time"
@@ -167,6 +168,10 @@ func (rq *request) servePrometheusSD() error {
 	all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
 	if err != nil {
 		return err
+	}
+
+	if begun, _ := all.Get(ctl.Begun); services.IsRelisting(begun) { // after an error, Prometheus keeps its targets
+		return otherError(http.StatusServiceUnavailable, services.ErrRelisting.Error())
 	}
 
 	v, groups := rq.searched(all), []targetGroup{}

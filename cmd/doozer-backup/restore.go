@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
@@ -156,16 +155,11 @@ func inheritedFiles(t *journal.Tree, l *lives, fs files) files {
 	}
 }
 
-// isInherited reports whether a restored cluster needs the file at path, below /ctl. It needs:
-//   - the founding record, which names the first ancestor cluster
-//   - the format of paths, and the cluster's settings
-//   - the drain markers of service instances
-//   - the records of directories' latest deletions
-//   - the TTLs of files
+// isInherited reports whether a restored cluster needs the file at path, below /ctl: the founding record,
+// which names the first ancestor cluster, and the files of ctl.IsRestored, except for links to sessions.
 func (l *lives) isInherited(path string) bool {
-	file, isLink := strings.CutPrefix(path, ctl.Links)
-	return path == ctl.Begun || path == ctl.Format || ctl.IsSetting(path) || strings.HasPrefix(path, ctl.Drained+"/") ||
-		strings.HasPrefix(path, ctl.Deletions+"/") || isLink && l.lifetimeOf(file) > 0
+	file := ctl.Linked(path)
+	return path == ctl.Begun || ctl.IsRestored(path) && (file == path || l.lifetimeOf(file) > 0)
 }
 
 // isSameFile reports whether two paths lead to the same file or directory.

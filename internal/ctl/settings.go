@@ -31,3 +31,12 @@ func (c *SettingCounts) Add(path string) {
 // OldUsersWarning is the warning that an operator gets after restoring a tree that has users.
 const OldUsersWarning = "users and secrets that were removed or replaced since the backup work again: " +
 	`check them with "doozer user list"`
+
+// IsRestored reports whether a restore keeps the file at path, as far as the path decides. Most files below
+// Dir describe nodes and sessions that have ended. The restored paths may need Format. A file in Links is
+// kept only if the file that it describes is, so the lease of a session is not.
+func IsRestored(path string) bool {
+	path = Linked(path)
+	return !Contains(path) || IsSetting(path) || path == Format ||
+		strings.HasPrefix(path, Deletions+"/") || strings.HasPrefix(path, Drained+"/")
+}

@@ -86,6 +86,9 @@ func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode
 	if n = z.find(name); n == nil && name == z.serverName() {
 		n = z.findServer(self())
 	}
+	if n == nil && z.isIncomplete {
+		return dns.RcodeServerFailure, nil // as in an outage, so resolvers keep their last answer
+	}
 	if n == nil {
 		return dns.RcodeNameError, nil
 	}

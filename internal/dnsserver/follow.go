@@ -42,7 +42,7 @@ func (s *Server) Follow(ctx context.Context, st *store.Store, disks *durable.Tra
 }
 
 // followZone builds a zone, and keeps it up to date until ctx ends, the rules of the user change,
-// or the store no longer has the next change.
+// the cluster's phase changes, or the store no longer has the next change.
 func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable.Tracker, warn warner) {
 	// If the node cannot show a durable state, the present one is better than no answer.
 	first, _ := api.LocalView(disks, st.View(), s.dir)
@@ -75,6 +75,10 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		}
 	}
 
+	phases, _ := st.Watch(store.MustCompileGlob(ctl.Begun), 0) // a watch that begins now cannot fail
+	defer phases.Close()
+	begun, _ := st.View().Get(ctl.Begun)
+
 	began := time.Now()
 	shown := s.visible(ctx, first, st.View())
 	z := newZone(s.origin, shown.Applied(), services.Files(shown, s.dir))
@@ -82,6 +86,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		return
 	}
 
+	z.isIncomplete = services.IsRelisting(begun)
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {
@@ -90,6 +95,8 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		case <-replaced[0]:
 			return
 		case <-replaced[1]:
+			return
+		case <-phases.Ready():
 			return
 		case <-changes.Ready():
 		}

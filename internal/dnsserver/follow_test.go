@@ -7,13 +7,16 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/miekg/dns"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -78,6 +81,32 @@ func TestUnknownUserIsLogged(t *testing.T) {
 	cancel()
 	s.followZone(ctx, newTree(t).Store, nil, nil)
 	assert.T(t, strings.Contains(log.String(), `is missing or invalid" user=dns`), log.String())
+}
+
+// While servers register again after a restore, a missing name gets no answer that a resolver would take
+// for the end of the service.
+func TestNoNameErrorWhileRelisting(t *testing.T) {
+	s := &Server{
+		origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"),
+		log: slog.New(slog.DiscardHandler),
+	}
+	tr := newTree(t)
+	tr.set(t, ctl.Begun, "OLD NEW 1 serving")
+	var following sync.WaitGroup
+	t.Cleanup(following.Wait)
+	following.Go(func() { s.Follow(t.Context(), tr.Store, nil, func(string, ...any) {}) })
+	gets := func(name string, want int) func() bool {
+		return func() bool {
+			rcode, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name, dns.TypeA), nil, nil)
+			return rcode == want
+		}
+	}
+
+	tr.set(t, "/services/web/a", "10.0.0.1:80")
+	poll.Until(t, "the server that is back resolves", gets("web.doozer.", dns.RcodeSuccess))
+	assert.T(t, gets("db.doozer.", dns.RcodeServerFailure)())
+	tr.set(t, ctl.Begun, "OLD NEW 1 serving granting")
+	poll.Until(t, "the other service is unknown", gets("db.doozer.", dns.RcodeNameError))
 }
 
 // BenchmarkRegister measures how long DNS takes to show instances that register at once, and one

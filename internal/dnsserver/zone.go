@@ -29,6 +29,8 @@ var errServiceName = errors.New("the service's name is not a valid DNS label")
 // not grow with the others.
 type zone struct {
 	origin string // the zone's domain, in lower case, with a final dot
+	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
+	isIncomplete bool
 
 	mu       sync.RWMutex
 	serial   uint32              // the SOA serial: the lower 32 bits of the revision

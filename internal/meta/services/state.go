@@ -158,7 +158,7 @@ func CheckUsable(path string, value []byte) error {
 // warned about it. Outside of DefaultDir, programs also register other things than servers, so a value
 // without a port gets no warning there.
 func CheckRegistered(path string, value []byte) error {
-	if _, port, _ := splitPort(string(value)); port == 0 && !strings.HasPrefix(path, DefaultDir+"/") {
+	if _, port, _ := splitPort(string(value)); port == 0 && !IsInDefaultDir(path) {
 		return nil
 	}
 	return CheckUsable(path, value)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/snapshot"
 	"github.com/ha/doozer/store"
@@ -122,7 +123,7 @@ func digestOf(v store.View, root string) []byte {
 	return hex.AppendEncode(nil, sum.Sum(nil))
 }
 
-// buildTree builds a store from the files that isRestored keeps, and counts them.
+// buildTree builds a store from the files that a restoreFilter keeps, and counts them.
 func (r *Restore) buildTree(
 	ctx context.Context,
 	limits store.Config,
@@ -130,13 +131,13 @@ func (r *Restore) buildTree(
 	var failed error
 	source = &sourceLineage{files: make(map[string]store.File), oldest: r.FromRev}
 	st, err = store.Restore(limits, r.Rev, r.Rev, func(yield func(store.File) bool) {
-		ended := make(map[string]bool)
+		filter := restoreFilter{ended: make(map[string]bool), instances: make(map[string]bool)}
 		for f, err := range r.Files {
 			if failed = cmp.Or(err, ctx.Err()); failed != nil {
 				return
 			}
 			source.note(f)
-			if !isRestored(&f, ended) {
+			if !filter.keep(&f) {
 				continue
 			}
 			f.Rev = r.Rev
@@ -174,14 +175,30 @@ func (s *sourceLineage) root() string {
 	return record.Root
 }
 
-// isRestored reports whether a restore keeps f. Most files under /ctl are dropped, since they describe
-// nodes and sessions that have ended. Settings and the files below ctl.Links, ctl.Deletions and
-// ctl.Drained are kept. So is ctl.Format, which the restored paths may need. A session's file is changed
-// into a marker in ctl.Ended.
-func isRestored(f *store.File, ended map[string]bool) bool {
-	if !ctl.Contains(f.Path) || ctl.IsSetting(f.Path) || f.Path == ctl.Format ||
-		strings.HasPrefix(f.Path, ctl.Links+"/") || strings.HasPrefix(f.Path, ctl.Deletions+"/") ||
-		strings.HasPrefix(f.Path, ctl.Drained+"/") {
+// restoreFilter selects the files of a restore, which it gets in the order of a walk.
+type restoreFilter struct {
+	ended map[string]bool // the sessions that have their marker in ctl.Ended
+	// instances has the files below services.DefaultDir that belong to a session. They are left out at once.
+	// If the members deleted them, as other files of ended sessions, callers could see them and then lose
+	// them, although their servers run.
+	instances    map[string]bool
+	isInServices bool // a file below services.DefaultDir has passed, so a link can come after its file
+}
+
+// keep reports whether a restore keeps f: see ctl.IsRestored. A session's file is changed into a marker in
+// ctl.Ended.
+func (r *restoreFilter) keep(f *store.File) bool {
+	file := ctl.Linked(f.Path)
+	switch {
+	case !services.IsInDefaultDir(file):
+	case file == f.Path:
+		r.isInServices = true
+		return !r.instances[file]
+	case !r.isInServices && ctl.SessionOfLink(string(f.Value)) != "":
+		r.instances[file] = true
+		return false
+	}
+	if ctl.IsRestored(f.Path) {
 		return true
 	}
 
@@ -189,10 +206,10 @@ func isRestored(f *store.File, ended map[string]bool) bool {
 	if !lived {
 		name, lived = strings.CutPrefix(f.Path, ctl.Ended+"/")
 	}
-	if !lived || ended[name] || strings.Contains(name, "/") {
+	if !lived || r.ended[name] || strings.Contains(name, "/") {
 		return false
 	}
-	ended[name] = true
+	r.ended[name] = true
 	f.Path, f.Value, f.Fields = ctl.Ended+"/"+name, nil, nil
 	return true
 }

@@ -215,3 +215,36 @@ func TestRestoreOddSessions(t *testing.T) {
 	value, _ := st.View().Get("/a")
 	assert.Equal(t, "mine", string(value))
 }
+
+// A restore keeps no lease of a session, and no instance that belongs to one. TTLs stay.
+func TestRestoreLeavesOutLeasesAndInstances(t *testing.T) {
+	const ttl = "for 1h0m0s"
+	r := &Restore{Rev: 100, FromRev: 9, Files: func(yield func(store.File, error) bool) {
+		for _, f := range [][2]string{
+			{ctl.Drained + "/services/web/a", "new disk"},
+			{ctl.Links + ctl.Drained + "/services/web/a", ttl},
+			{ctl.SessionLease("s"), ttl},
+			{ctl.Links + ctl.Unhealthy + "/services/web/d", "s"},
+			{ctl.Links + "/services/web/a", "s"},
+			{ctl.Links + "/services/web/b", ttl},
+			{ctl.Sessions + "/s", ""},
+			{"/services/web/a", "a:1"},
+			{"/services/web/b", "b:1"},
+			{"/services/web/c", "c:1"},
+		} {
+			if !yield(store.File{Path: f[0], Value: []byte(f[1]), Rev: 7}, nil) {
+				return
+			}
+		}
+	}}
+	st, _, _, err := r.buildTree(t.Context(), store.Config{})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []entry{
+		{ctl.Drained + "/services/web/a", 100},
+		{ctl.Ended + "/s", 100},
+		{ctl.Links + ctl.Drained + "/services/web/a", 100},
+		{ctl.Links + "/services/web/b", 100},
+		{"/services/web/b", 100},
+		{"/services/web/c", 100},
+	}, entries(t, st.View()))
+}

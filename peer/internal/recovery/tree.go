@@ -146,7 +146,7 @@ func IsServing(v store.View) bool {
 	return hasReached(v, ctl.PhaseServing)
 }
 
-// MayGrant reports whether new ephemeral files, such as locks, may be created. A recovery can lose the
+// MayGrant reports whether new ephemeral files that can be locks may be created. A recovery can lose the
 // file of a lock that a client still holds. So a recovered cluster first waits for a session lease,
 // unless it is known to have all locks: see HasAllLocks.
 func MayGrant(v store.View) bool { return hasReached(v, ctl.PhaseGranting) }

@@ -32,6 +32,8 @@ type Mirror struct {
 	ownsClient      bool // Close also closes the client
 	isProblemLogged bool // noteProblem has warned, and the mirror has not been current since
 
+	listsService atomic.Bool // the mirror serves Client.Services: see readWholeView
+
 	// These fields serve the warnings in mistakes.go.
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
 	pattern        store.Glob  // the compiled glob
@@ -65,7 +67,8 @@ type Mirror struct {
 // again. The differences then appear as changes, so every reader still gets the latest state. It
 // does the same when its user may read other files than before, and when another cluster has
 // replaced its own, unless a [Watch] continues there. In the last case revisions can be lower than
-// before.
+// before. After a restore it keeps its files while servers among them have yet to register again, for
+// at most one session lease.
 //
 // After [Client.WithCopy] the mirror can start while the cluster is down. [NewCheckedMirror] returns one
 // that shows only valid files.
@@ -191,7 +194,7 @@ func (m *Mirror) readView(ctx context.Context, round int, again func(error) bool
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
 func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 	for round := 0; ; round++ {
-		view, err := m.readView(ctx, round, isTooLate)
+		view, err := m.readWholeView(ctx, round, isTooLate)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -84,7 +84,7 @@ func (m *Mirror) noteProblem(err error) {
 // readAgain replaces the mirror's view by a new read of all files.
 func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
 	begun, login := time.Now(), m.client.conns.current.Load().login.Load()
-	view, err := m.readView(ctx, 0, isTransient)
+	view, err := m.readWholeView(ctx, 0, isTransient)
 	if err != nil {
 		m.handleDenial(ctx, err, login)
 		return err

@@ -451,7 +451,14 @@ type Service struct {
 func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Service, error] {
 	service = services.Dir(service)
 	return func(yield func([]Service, error) bool) {
-		for v, err := range c.views(ctx, service+"/*", isTooLate) {
+		m, err := c.newMirror(ctx, service+"/*", isTooLate)
+		if err != nil {
+			yield(nil, fmt.Errorf("services %s: %w", service, err))
+			return
+		}
+		defer m.Close()
+		m.listsService.Store(true)
+		for v, err := range m.Views(ctx) {
 			if err != nil {
 				yield(nil, fmt.Errorf("services %s: %w", service, err))
 				return

@@ -86,7 +86,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		return
 	}
 
-	z.isIncomplete = services.IsRelisting(begun)
+	z.noteRelisting(begun)
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
@@ -16,7 +16,6 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
-	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -83,30 +82,33 @@ func TestUnknownUserIsLogged(t *testing.T) {
 	assert.T(t, strings.Contains(log.String(), `is missing or invalid" user=dns`), log.String())
 }
 
-// While servers register again after a restore, a missing name gets no answer that a resolver would take
-// for the end of the service.
-func TestNoNameErrorWhileRelisting(t *testing.T) {
-	s := &Server{
-		origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"),
-		log: slog.New(slog.DiscardHandler),
-	}
-	tr := newTree(t)
-	tr.set(t, ctl.Begun, "OLD NEW 1 serving")
-	var following sync.WaitGroup
-	t.Cleanup(following.Wait)
-	following.Go(func() { s.Follow(t.Context(), tr.Store, nil, func(string, ...any) {}) })
-	gets := func(name string, want int) func() bool {
-		return func() bool {
-			rcode, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name, dns.TypeA), nil, nil)
-			return rcode == want
+// While servers register again after a restore, resolvers get no answer that takes their servers away.
+func TestAnswersWhileRelisting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{
+			origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"),
+			log: slog.New(slog.DiscardHandler),
 		}
-	}
+		tr := newTree(t)
+		tr.set(t, "/services/kept/a", "10.0.0.1:80")
+		serving := fmt.Sprintf("OLD NEW %d serving", tr.View().Rev()+1)
+		tr.set(t, ctl.Begun, serving)
+		go s.Follow(t.Context(), tr.Store, nil, func(string, ...any) {})
+		after := func(pause time.Duration) (codes []string) {
+			time.Sleep(pause)
+			for _, name := range []string{"kept", "back", "late"} {
+				rcode, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name+".doozer.", dns.TypeA), nil, nil)
+				codes = append(codes, dns.RcodeToString[rcode])
+			}
+			return codes
+		}
 
-	tr.set(t, "/services/web/a", "10.0.0.1:80")
-	poll.Until(t, "the server that is back resolves", gets("web.doozer.", dns.RcodeSuccess))
-	assert.T(t, gets("db.doozer.", dns.RcodeServerFailure)())
-	tr.set(t, ctl.Begun, "OLD NEW 1 serving granting")
-	poll.Until(t, "the other service is unknown", gets("db.doozer.", dns.RcodeNameError))
+		tr.set(t, "/services/back/a", "10.0.0.2:80")
+		assert.Equal(t, []string{"NOERROR", "SERVFAIL", "SERVFAIL"}, after(time.Second))
+		assert.Equal(t, []string{"NOERROR", "NOERROR", "SERVFAIL"}, after(reconnectTime))
+		tr.set(t, ctl.Begun, serving+" granting")
+		assert.Equal(t, []string{"NOERROR", "NOERROR", "NXDOMAIN"}, after(time.Second))
+	})
 }
 
 // BenchmarkRegister measures how long DNS takes to show instances that register at once, and one

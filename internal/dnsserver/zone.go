@@ -9,9 +9,11 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/miekg/dns"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 )
 
@@ -23,6 +25,9 @@ const ttl = 1
 // addresses.
 const maxInstances = dns.MaxMsgSize / 16
 
+// reconnectTime is how long running servers usually need to find a cluster that is back.
+const reconnectTime = 5 * time.Second
+
 var errServiceName = errors.New("the service's name is not a valid DNS label")
 
 // zone has the names of all services. A change replaces the names of one service, so its cost does
@@ -31,6 +36,8 @@ type zone struct {
 	origin string // the zone's domain, in lower case, with a final dot
 	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
 	isIncomplete bool
+	first        int64     // the revision with which the incomplete cluster began
+	heldUntil    time.Time // see withholds
 
 	mu       sync.RWMutex
 	serial   uint32              // the SOA serial: the lower 32 bits of the revision
@@ -50,6 +57,7 @@ type service struct {
 	nodes     map[string]*node // keyed by the full name, in lower case with a final dot
 	tags      map[string]bool
 	instances int
+	oldestRev int64             // the lowest revision of its files
 	ignored   map[version]error // the files that have no records, with the reasons
 }
 
@@ -147,10 +155,23 @@ func (z *zone) find(name string) *node {
 		}
 		last = strings.TrimPrefix(below, "_")
 	}
-	if s := z.services[last]; s != nil {
+	if s := z.services[last]; s != nil && !z.withholds(s) {
 		return s.nodes[name]
 	}
 	return nil
+}
+
+// noteRelisting marks a new zone as incomplete, if begun, the content of ctl.Begun, says so.
+func (z *zone) noteRelisting(begun []byte) {
+	record, _ := ctl.ParseBegun(begun)
+	z.isIncomplete, z.first, z.heldUntil = services.IsRelisting(begun), record.First, time.Now().Add(reconnectTime)
+}
+
+// withholds reports whether to give no answer for a service yet, because the cluster had none of its
+// instances when it began. Otherwise the first server that returns would replace the whole list of a
+// resolver. A caller without a list needs an answer too, so this lasts only for reconnectTime.
+func (z *zone) withholds(s *service) bool {
+	return z.isIncomplete && s.oldestRev >= z.first && time.Now().Before(z.heldUntil)
 }
 
 // cutLast splits the last label from a name.
@@ -203,6 +224,7 @@ func newService(origin, name string, files []services.File) *service {
 	}
 
 	for _, f := range files {
+		s.oldestRev = min(cmp.Or(s.oldestRev, f.Rev), f.Rev)
 		if n := len(s.dirs); n == 0 || s.dirs[n-1] != f.Service {
 			s.dirs = append(s.dirs, f.Service)
 		}

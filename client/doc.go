@@ -44,8 +44,8 @@
 // Each change to the store has a revision, and a file has the revision of its last change. A write
 // states the revision that it expects: the one from Get to change a file only if no other client
 // has (compare-and-set), [Missing] to create a file, or [Clobber] to write in any case. If the file
-// is newer, the error is [ErrRevMismatch]. Read again then, and repeat the change. A file that was
-// deleted meanwhile is created again, unless the write is a transaction with [Txn.Check].
+// was written or deleted after that revision, the error is [ErrRevMismatch]. Read again then, and
+// repeat the change.
 //
 // Reads are linearizable: they see every write that was answered before they began. [At] reads an
 // earlier revision, and [Local] the node's own copy, without a majority.
@@ -203,7 +203,7 @@
 //
 // Errors of reads and writes:
 //
-//	ErrRevMismatch     the file is newer, a check failed, or a file exists that must not
+//	ErrRevMismatch     the file has changed, a check failed, or a file exists that must not
 //	ErrOutcomeUnknown  the write happened, did not happen, or will still happen: see Settle
 //	ErrReadonly        nothing was written; write again later
 //	ErrTooLate         the history does not go back that far: Walk, then Watch, or use a Mirror

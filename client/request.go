@@ -23,7 +23,7 @@ type request struct {
 	rev        int64
 	offset     int32
 	limit      int32
-	idempotent bool // a session renewal: a write that is safe to send twice
+	idempotent bool // a write that is safe to send twice, such as a session renewal
 	// stays keeps a session renewal open when its connection becomes silent or is replaced, because even
 	// a late answer extends the session.
 	stays bool

@@ -43,7 +43,7 @@ func (r *Registration) endSessionWithNote(ctx context.Context, note []byte) erro
 			return err
 		}
 		if string(owner) == r.session.name {
-			txn.Check(ctl.Links+path, rev).SetWithNote(ctl.Links+path, rev, owner, note)
+			txn.SetWithNote(ctl.Links+path, rev, owner, note)
 		}
 	}
 	_, err := r.client.Commit(ctx, txn.Del(r.session.filePath(), Clobber))

@@ -22,25 +22,24 @@ import (
 //	}
 //
 // Settle repeats the compare-and-set. If that succeeds, the first write did not happen and never
-// will, because the file is now newer than rev. If it fails, the file has changed since rev, and
+// will, because the file has now changed since rev. If it fails, the file had changed already, and
 // Settle searches the file's history for the value.
 //
 // newRev is the revision at which the value was written. Another client may have written the file
 // since. The errors are:
 //
-//   - [ErrRevMismatch]: another client wrote the file first. The write did not happen.
+//   - [ErrRevMismatch]: another client wrote or deleted the file first. The write did not happen.
 //   - [ErrBadPath], [ErrValueTooLarge]: no node accepts the write. It did not happen.
 //   - [ErrOutcomeUnknown]: the outcome is still unknown. The error also matches the reason, such as
 //     [ErrReadonly], [ErrUnreachable], [ErrSessionLost] or the end of the context. Other reasons
-//     are that the file was deleted, or that the history no longer goes back to rev. After a Set
-//     with Missing, the history must go back to the first revision if another client has written
-//     the file.
+//     are that the write would have created a file that is missing now, or that the history no longer
+//     goes back to rev. After a Set with Missing, the history must go back to the first revision if
+//     another client has written the file.
 //
 // Any other error means that rev cannot be settled.
 //
-// There is one exception to "never will": a deleted file can be written with any revision. If
-// another client deletes the file later, a stopped node that still holds the first write may create
-// it again.
+// There is one exception to "never will", for a write that creates its file. If another client deletes
+// the file later, a stopped node that still holds the first write may create it again.
 func (c *Client) Settle(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
 	again := func() (int64, error) { return c.Set(ctx, path, rev, value) }
 	return c.settle(ctx, &uncertainWrite{path, rev, value, nil}, again)
@@ -166,6 +165,12 @@ func (d *uncertainWrite) neverApplies(refused error) bool {
 	return ok && i < len(d.steps) && d.steps[i].GetKind() == proto.Step_CHECK && d.steps[i].GetRev() > Missing
 }
 
+// isGuarded reports whether the write cannot be applied once its file, which existed at d.rev, is deleted.
+func (d *uncertainWrite) isGuarded() bool {
+	guarded := stepsToGuard(d.steps)
+	return roomForGuards(d.steps, guarded) == len(guarded)
+}
+
 // findInHistory searches the file's changes after d.rev for the write's value, and returns the revision
 // of that change. now is the file's latest revision. If it gets there without a match, it returns the
 // error refused.
@@ -187,6 +192,8 @@ func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64
 			return 0, unknownOutcome(err)
 		case !ev.Del && bytes.Equal(ev.Value, d.value):
 			return ev.Rev, nil
+		case now == Missing && ev.Del && d.isGuarded():
+			return 0, refused
 		case now == Missing && ev.Del:
 			return 0, unknownOutcome(fmt.Errorf("%s was deleted", d.path))
 		case now != Missing && ev.Rev >= now:

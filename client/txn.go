@@ -106,23 +106,20 @@ func (t *Txn) addStep(kind proto.Step_Kind, path string, rev int64, value []byte
 // [FailedStep] returns the step that an error is about. If the outcome is unknown, it is unknown
 // for the whole transaction: see [Client.SettleCommit].
 func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
-	r, err := c.commitCall(ctx, t, c.pooledCall(proto.Request_TXN))
+	r, err := c.commitCall(ctx, t, false)
 	return r.rev, err
 }
 
 // CommitAndCount is Commit, and also returns how many files outside /ctl the transaction has deleted. The
 // number is 0 if the transaction was repeated after its revision had left the history.
 func (c *Client) CommitAndCount(ctx context.Context, t *Txn) (rev int64, deleted int, err error) {
-	cl := c.pooledCall(proto.Request_TXN)
-	cl.msg.Full = &isTrue
-	r, err := c.commitCall(ctx, t, cl)
+	r, err := c.commitCall(ctx, t, true)
 	return r.rev, int(r.len), err
 }
 
-// commitCall sends the steps of t with the call cl.
-func (c *Client) commitCall(ctx context.Context, t *Txn, cl *call) (reply, error) {
-	cl.msg.Steps, cl.msg.CommandTag = t.steps, t.tag
-	r, err := c.do(ctx, cl)
+// commitCall is commitSteps, with the path of the failed step in its error.
+func (c *Client) commitCall(ctx context.Context, t *Txn, counts bool) (reply, error) {
+	r, err := c.commitSteps(ctx, t, counts)
 	if i, ok := FailedStep(err); ok && i < len(t.steps) {
 		path := t.steps[i].GetPath()
 		err = explainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)

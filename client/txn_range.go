@@ -66,8 +66,8 @@ func (t *Txn) CheckRange(r Range, rev int64, files int) *Txn {
 	return t.addRange(proto.Step_COMPARE_RANGE, r, int64(files)).compare(proto.Step_FILES, Equal)
 }
 
-// DelRange deletes all files of a range, however many they are. As with [Txn.Del], no file may be
-// newer than rev, unless rev is [Clobber]. No other step may set a file in the range.
+// DelRange deletes all files of a range, however many they are. No file may be newer than rev, unless
+// rev is [Clobber]. [Txn.CheckRange] also notices deletions. No other step may set a file in the range.
 func (t *Txn) DelRange(r Range, rev int64) *Txn {
 	return t.addRange(proto.Step_DEL_RANGE, r, rev)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -93,23 +94,30 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 	return r.path, err
 }
 
-// Set writes a file, and creates missing directories above it, if the file's revision is at most rev.
-// Pass the revision from Get to compare-and-set, [Missing] to create a file, or [Clobber] to write in
-// any case. Set returns the new revision. If the file is newer than rev, the error is [ErrRevMismatch].
-// A file keeps its session or its TTL, which begins again.
+// Set writes a file, creates missing directories above it, and returns the new revision. A file keeps
+// its session or its TTL, which begins again.
 //
-// A file that was deleted since rev is created again. To fail then, use [Txn.Check].
+// Pass [Missing] to create a file, [Clobber] to write in any case, or a revision to compare-and-set: the
+// error is [ErrRevMismatch] if the file was written or deleted after rev. That can be the file's revision
+// from Get, or one of the whole tree. The latter also lets Set create a file that has been missing since
+// then, as long as rev is in the node's history.
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
+	if needsGuard(rev) {
+		newRev, _, err = c.commitAs(ctx, proto.Request_SET, path, new(Txn).Set(path, rev, value))
+		return newRev, err
+	}
 	r, err := c.do(ctx, c.callAt(proto.Request_SET, path, rev, value))
 	return r.rev, err
 }
 
-// Del deletes a file under the same condition as Set. It succeeds if there is no file, so it cannot tell
-// which of several programs has deleted one. For a single winner, as when workers claim a job, add a check:
-//
-//	_, err := c.Commit(ctx, new(client.Txn).Check(path, rev).Del(path, rev))
-func (c *Client) Del(ctx context.Context, path string, rev int64) error {
-	_, err := c.do(ctx, c.callAt(proto.Request_DEL, path, rev, nil))
+// Del deletes a file under the same condition as Set. So if several programs delete a file with the
+// revision that they have read, one of them succeeds. With [Clobber], a missing file is no error.
+func (c *Client) Del(ctx context.Context, path string, rev int64) (err error) {
+	if needsGuard(rev) {
+		_, _, err = c.commitAs(ctx, proto.Request_DEL, path, new(Txn).Del(path, rev))
+		return err
+	}
+	_, err = c.do(ctx, c.callAt(proto.Request_DEL, path, rev, nil))
 	return err
 }
 
@@ -181,10 +189,20 @@ func (c *Client) SetEphemeral(
 	value []byte,
 	session string,
 ) (newRev int64, err error) {
-	cl := c.callAt(proto.Request_ESET, path, rev, value)
-	cl.msg.Session = &session
-	r, err := c.do(ctx, cl)
-	return r.rev, err
+	if !needsGuard(rev) || strings.Contains(session, "/") { // a node refuses such a name
+		cl := c.callAt(proto.Request_ESET, path, rev, value)
+		cl.msg.Session = &session
+		r, err := c.do(ctx, cl)
+		return r.rev, err
+	}
+
+	const sessionStep = 0
+	t := new(Txn).Check(ctl.Sessions+"/"+session, Clobber).Set(path, rev, value).Set(ctl.Links+path, Clobber, []byte(session))
+	newRev, failed, err := c.commitAs(ctx, proto.Request_ESET, path, t)
+	if failed == sessionStep && errors.Is(err, ErrRevMismatch) {
+		err = callError(proto.Request_ESET, path, &Error{Code: ErrNoEnt.Code, Detail: "there is no such session"})
+	}
+	return newRev, err
 }
 
 // SetFor is like Set for a file with a TTL (lifetime), which is at least a second. The file is deleted
@@ -200,24 +218,9 @@ func (c *Client) SetFor(
 	if err := ctl.CheckLifetime(lifetime); err != nil {
 		return 0, fmt.Errorf("set %s: %w", path, err)
 	}
-	cl := c.pooledCall(proto.Request_TXN)
-	cl.msg.Steps = new(Txn).Set(path, rev, value).Set(ctl.Links+path, Clobber, ctl.FormatLifetime(lifetime)).steps
-	r, err := c.do(ctx, cl)
-	if err != nil {
-		return 0, callError(proto.Request_SET, path, withoutStep(errors.Unwrap(err)))
-	}
-	return r.rev, nil
-}
-
-// withoutStep returns the error of a transaction without the number of the step, for callers that
-// know nothing about the steps.
-func withoutStep(err error) error {
-	if _, ok := FailedStep(err); !ok {
-		return err
-	}
-	refused, _ := errors.AsType[*Error](err)
-	_, detail := proto.CutStep(refused.Detail)
-	return &Error{Code: refused.Code, Reason: refused.Reason, Detail: detail}
+	t := new(Txn).Set(path, rev, value).Set(ctl.Links+path, Clobber, ctl.FormatLifetime(lifetime))
+	newRev, _, err = c.commitAs(ctx, proto.Request_SET, path, t)
+	return newRev, err
 }
 
 // Status is the state of a node, and what the node knows about the members.

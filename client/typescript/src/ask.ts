@@ -6,7 +6,7 @@ import type { SeenChanges } from "./seen.js";
 import type { Step } from "./steps.js";
 
 /** An object with the method `ask`: a `Client`, or a program's own implementation. */
-interface Asking {
+export interface Asking {
   ask(method: string, path: string, query?: Query, more?: Partial<Request>): Promise<Answer>;
 }
 

@@ -16,10 +16,11 @@ import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOpt
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
 import { checkAddresses, checkGlob, checkSteps, isPlainObject, signalAfter, signalIn, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds } from "./slips.js";
-import type { Step } from "./steps.js";
+import { del, put, type Step } from "./steps.js";
 import { sleep, within } from "./time.js";
+import { commitSteps, compareAndWrite } from "./transaction.js";
 import { trusting } from "./transport.js";
-import { checkLifetime, checkOptions, condition, decode, encode, toBase64, type Value } from "./values.js";
+import { checkLifetime, checkOptions, compares, condition, decode, encode, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
 import type { Progress } from "./resumer.js";
@@ -138,8 +139,9 @@ export class Client {
   }
 
   /**
-   * Sets a file, and returns its new revision. With `rev`, the file must have exactly that revision, or not exist if that is 0;
-   * otherwise the error is `Mismatch`. With `durable`, the call ends when the write is on disk at a majority.
+   * Sets a file, and returns its new revision. With `rev`, the error is `Mismatch` if the file was written or deleted after that revision.
+   * `rev` can be the file's revision, or one of the whole tree, which also lets the call create a file that has been missing since then. With
+   * 0, the file must not exist. With `durable`, the call ends when the write is on disk at a majority.
    *
    * With `ttl`, the file is deleted when nobody has written it for so many seconds, from 1 to a year. A write without `ttl` keeps the
    * lifetime that the file has, and lets it begin again. `putPersistent` removes it.
@@ -148,17 +150,24 @@ export class Client {
     checkOptions(options, "rev: 7");
     const signal = signalIn("set", options, "rev", "durable", "ttl");
     if (options.ttl !== undefined) checkLifetime(options.ttl);
-    const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
-    const more = { body: encode(value), headers: condition(options.rev), repeatable: false, signal };
-    const rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
+    let rev: number;
+    if (compares(options.rev)) {
+      const lifetime = options.ttl === undefined ? [] : [put(`/ctl/link${path}`, `for ${options.ttl}s`)];
+      rev = await compareAndWrite(this, path, [put(path, value, options.rev), ...lifetime], { durable: options.durable, signal });
+    } else {
+      const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
+      const more = { body: encode(value), headers: condition(options.rev), repeatable: false, signal };
+      rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
+    }
     this.seenChanges.note(rev, { path, rev });
     return rev;
   }
 
-  /** Deletes a file, and returns the revision of that. Without `rev` it is no error if there is no such file. */
+  /** Deletes a file, and returns the revision of that. `rev` works as in `set`. Without it, it is no error if there is no such file. */
   async delete(path: string, options: { rev?: number } & CallOptions = {}): Promise<number> {
     checkOptions(options, "rev: 7");
     const signal = signalIn("delete", options, "rev");
+    if (compares(options.rev)) return compareAndWrite(this, path, [del(path, options.rev)], { signal });
     const more = { headers: condition(options.rev), repeatable: false, signal };
     return revOf(await ask(this, "DELETE", fileURL("/v1/files", path), {}, more));
   }
@@ -177,9 +186,7 @@ export class Client {
 
   /** Sends a transaction. One that is repeatable may be done twice if an answer is lost. The files that it sets get the note. */
   async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array): Promise<number> {
-    const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
-    const more = { body: JSON.stringify({ steps }), headers, repeatable, timeout };
-    return revOf(await ask(this, "POST", "/v1/txn", {}, more));
+    return commitSteps(this, steps, { repeatable, timeout, note });
   }
 
   /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */

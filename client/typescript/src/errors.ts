@@ -18,7 +18,7 @@ export class DoozerError extends Error {
 
 /** The file does not exist. */
 export class NotFound extends DoozerError {}
-/** The file does not have the revision that the write required. Nothing was written. */
+/** The file has changed since the revision of the write, or a check has failed. Nothing was written. */
 export class Mismatch extends DoozerError {}
 /** The node no longer has this revision. Read the files again. */
 export class TooLate extends DoozerError {}

@@ -29,13 +29,13 @@ const any = -1; // As the revision of a step, this value accepts any revision of
 export const check = (path: string, rev: number): Step => ({ op: "check", path, rev });
 
 /**
- * Returns a step that sets a file. If `rev` is given, the transaction fails if the file is newer. A file that belongs to a session or has a
- * lifetime keeps that.
+ * Returns a step that sets a file. If `rev` is given, the transaction fails if the file was written or deleted after that revision. A file
+ * that belongs to a session or has a lifetime keeps that.
  */
 export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encodeToSend(value)) });
 
 /** Returns a step that sets a file as `put` does, and also detaches it from its session or lifetime, so that it no longer expires. */
 export const putPersistent = (path: string, value: Value, rev = any): Step => ({ ...put(path, value, rev), op: "set-persistent" });
 
-/** Returns a step that deletes a file. If `rev` is given, the transaction fails if the file is newer. */
+/** Returns a step that deletes a file. `rev` works as in `put`. Without it, a missing file is no error. */
 export const del = (path: string, rev = any): Step => ({ op: "del", path, rev });

@@ -152,14 +152,14 @@ class AsyncClient(RegisteringClient, _Closing):
     async def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
         """Set a file, and return its new revision.
 
-        rev is the revision that the file must have now, and ttl is its lifetime in seconds. See Client.set.
+        rev makes it a compare-and-set, and ttl is the lifetime in seconds. See Client.set.
         """
         return await self._set(path, value, rev, durable, ttl)
 
     async def delete(self, path: str, rev: int | None = None) -> int:
         """Delete a file, and return the revision of the deletion.
 
-        With rev, the file must have exactly that revision. Without rev, a missing file is no error.
+        With rev, the call raises Mismatch if the file was written or deleted after that revision. Without rev, a missing file is no error.
         """
         return await self._delete(path, rev)
 

@@ -111,8 +111,9 @@ class Client(RegisteringClient):
     def set(self, path: str, value: Value, rev: int | None = None, durable: bool = False, ttl: float | None = None) -> int:
         """Set a file, and return its new revision.
 
-        With rev, the file must have exactly that revision, or not exist if rev is 0. Otherwise the call raises Mismatch. With durable, the
-        call returns only when a majority of the members has the write on disk.
+        With rev, the call raises Mismatch if the file was written or deleted after that revision. rev can be the file's revision, or one of
+        the whole tree, which also lets the call create a file that has been missing since then. With 0, the file must not exist. With
+        durable, the call returns only when a majority of the members has the write on disk.
 
         With ttl, the cluster deletes the file when it has not been written for that many seconds, from 1 to a year. A write without ttl
         keeps the file's lifetime, and restarts it. put_persistent removes the lifetime.
@@ -122,7 +123,7 @@ class Client(RegisteringClient):
     def delete(self, path: str, rev: int | None = None) -> int:
         """Delete a file, and return the revision of the deletion.
 
-        With rev, the file must have exactly that revision. Without rev, a missing file is no error.
+        With rev, the call raises Mismatch if the file was written or deleted after that revision. Without rev, a missing file is no error.
         """
         return run_blocking(self._delete(path, rev))
 

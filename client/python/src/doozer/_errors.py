@@ -46,7 +46,7 @@ class NotFound(DoozerError):
 
 
 class Mismatch(DoozerError):
-    """The file does not have the revision that the write required. Nothing was written."""
+    """The file has changed since the revision of the write, or a check has failed. Nothing was written."""
 
 
 class TooLate(DoozerError):

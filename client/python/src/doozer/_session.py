@@ -656,7 +656,7 @@ class BaseSession:
         except DoozerError as why:
             if why.status != 501:  # the cluster has no journals
                 raise
-            await self.client._send([step], repeatable=True, timeout=timeout)
+            await self.client._nodes.ask("POST", "/v1/txn", None, body, headers, timeout)
 
     async def _close(self) -> None:
         """End the session. The caller protects this from cancellation."""

@@ -183,7 +183,7 @@ func (im *importer) commit(ctx context.Context, next ImportState, changes ...key
 	}
 
 	path := im.Dir.ImportState()
-	t := new(client.Txn).Check(path, im.stateRev).Set(path, im.stateRev, text)
+	t := new(client.Txn).Set(path, im.stateRev, text)
 	addChanges(im.Dir, t, changes)
 	rev, err := im.Client.Commit(ctx, t)
 	if errors.Is(err, client.ErrOutcomeUnknown) {

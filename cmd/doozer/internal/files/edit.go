@@ -181,7 +181,7 @@ func (e *editing) writeEdited(inv *subcmd.Invocation, path string, rev int64, te
 	ctx, cancel := inv.WithTimeLimit()
 	defer cancel()
 	err := inv.Connect(ctx, false)
-	txn := new(client.Txn).Check(path, rev) // without the check, the write would bring back a deleted file
+	txn := new(client.Txn)
 	if e.isPersistent {
 		txn.SetPersistent(path, rev, text)
 	} else {

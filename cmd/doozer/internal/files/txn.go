@@ -48,6 +48,7 @@ comments are skipped.
   {"op":"compare","path":"/a","of":"writes","is":"<=","rev":9}
   {"op":"compare-range","path":"/dir","of":"files","is":"=","rev":2}
   {"op":"del-range","path":"/dir","rev":-1}
+- set and del treat <rev> as "doozer set" and "doozer del" do.
 - All steps see the tree as it was before. Each path can be changed once.
 - The limits are 512 steps and 2 MiB of values.
 `,

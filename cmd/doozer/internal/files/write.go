@@ -61,14 +61,14 @@ var SetVerb = subcmd.Verb{
 	Force:    replaceHelp,
 	Brief:    "compare-and-set, from standard input",
 	Hint:     "doozer put <path> <value> writes a file without a revision",
-	Help: `Writes standard input to the file if its revision is at most <rev>, and prints
-the new revision. With 0 the file must not exist; -1 matches any revision.
+	Help: `Writes standard input to the file unless it was written or deleted after <rev>,
+and prints the new revision. With 0 the file must not exist; -1 always writes.
 Directories, TTLs and the checks of the value work as in "doozer put".
 
     $ echo "hello, world" | doozer set /message 0
     17
 
-- Exit status 5: the file is newer than <rev>.
+- Exit status 5: the file was written or deleted after <rev>.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		w := newValueWrite(fs)
@@ -103,15 +103,15 @@ var DelVerb = subcmd.Verb{
 	Name: "del", Args: "<path> <rev>", Min: 2, Max: 2, Compares: true, Durable: true,
 	Brief: "compare-and-delete",
 	Hint:  "doozer rm <path> deletes a file without a revision",
-	Help: `Deletes the file if its revision is at most <rev>; -1 matches any revision.
+	Help: `Deletes the file unless it was written or deleted after <rev>.
 
     $ doozer del /message 17
 
-- Deleting a missing file succeeds. "doozer rm" needs no revision.
+- With -1 it succeeds even if there is no file. "doozer rm" needs no revision.
 - A directory disappears with its last file. See also "doozer deldir".
 - Deleting /ctl/sess/<session> ends that session. Its locks pass on once their
   holder has had time to stop: see "doozer help doc/sessions.md#end-a-session".
-- Exit status 5: the file is newer than <rev>.
+- Exit status 5: the file was written or deleted after <rev>.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		now := subcmd.NowFlag(fs)

@@ -50,7 +50,7 @@ func nextNumber(ctx context.Context, c *client.Client) (n int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		_, err = c.Commit(ctx, new(client.Txn).Check("/counter", rev).Set("/counter", rev, fmt.Append(nil, n+1)))
+		_, err = c.Set(ctx, "/counter", rev, fmt.Append(nil, n+1))
 		if !errors.Is(err, client.ErrRevMismatch) { // otherwise another program was faster
 			return n + 1, err
 		}

@@ -71,7 +71,7 @@ func runJob(ctx context.Context, c *client.Client, s *client.Session, job string
 
 	fmt.Println("running", name)
 	result := hex.EncodeToString(input) // the job
-	finish := new(client.Txn).Check(job, rev).Del(job, rev).Set("/queue/done/"+name, client.Clobber, []byte(result))
+	finish := new(client.Txn).Del(job, rev).Set("/queue/done/"+name, client.Clobber, []byte(result))
 	_, err = c.Commit(ctx, lock.Check(finish))
 	return err
 }

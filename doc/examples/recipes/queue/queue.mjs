@@ -1,6 +1,6 @@
 // Works on the jobs in /queue/jobs, and writes their results to /queue/done.
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, check, DoozerError, del, Locked, NotFound, put } from "doozer-client";
+import { Client, DoozerError, del, Locked, NotFound, put } from "doozer-client";
 
 const stop = new AbortController();
 const { signal } = stop;
@@ -30,7 +30,7 @@ async function runJob(session, path) {
     const job = await db.get(path, { signal });
     console.log(`running ${name}`);
     const result = Buffer.from(job.value).toString("hex"); // the job
-    await db.commit(lock.check, check(path, job.rev), del(path), put(`/queue/done/${name}`, result), { signal });
+    await db.commit(lock.check, del(path, job.rev), put(`/queue/done/${name}`, result), { signal });
   } catch (why) {
     if (!(why instanceof Locked || why instanceof NotFound)) throw why; // another worker runs it, or has just finished it
   } finally {

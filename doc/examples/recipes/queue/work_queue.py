@@ -19,7 +19,7 @@ def run_job(session: doozer.Session, path: str) -> None:
         job = db.get(path)
         print("running", name, flush=True)
         result = job.value.hex()  # the job
-        db.commit(lock.check, doozer.check(path, job.rev), doozer.delete(path), doozer.put("/queue/done/" + name, result))
+        db.commit(lock.check, doozer.delete(path, job.rev), doozer.put("/queue/done/" + name, result))
 
 
 while True:

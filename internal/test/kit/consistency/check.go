@@ -18,8 +18,10 @@ type file struct {
 // or possibly.
 func (f file) comparisonHolds(rev int64) (surely, perhaps bool) {
 	switch {
-	case rev < 0 || !f.there:
+	case rev < 0:
 		return true, true
+	case !f.there: // a positive revision is one that the file has had, so it was deleted since
+		return rev == 0, rev == 0
 	case f.rev == 0:
 		return false, rev > f.floor
 	}
@@ -38,7 +40,7 @@ func stateAfter(f file, o Op) (bool, file) {
 	surely, perhaps := f.comparisonHolds(o.Rev)
 	switch {
 	case o.Out == Refused:
-		if !surely && f.rev == 0 {
+		if !surely && f.there && f.rev == 0 {
 			f.floor = max(f.floor, o.Rev)
 		}
 		return !surely, f

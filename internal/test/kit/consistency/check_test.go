@@ -56,6 +56,8 @@ func TestLinearizable(t *testing.T) {
 
 		"cas":                {true, []Op{sets(1, 2, "a", 5), compares(3, 4, 5, "b", 6), gets(5, 6, "b", 6)}},
 		"cas of older":       {false, []Op{sets(1, 2, "a", 5), compares(3, 4, 4, "b", 6)}},
+		"cas of deleted":     {false, []Op{sets(1, 2, "a", 5), deletes(3, 4), compares(5, 6, 5, "b", 7)}},
+		"refused, deleted":   {true, []Op{sets(1, 2, "a", 5), deletes(3, 4), became(compares(5, 6, 5, "b", 0), Refused)}},
 		"cas of none":        {true, []Op{compares(1, 2, 0, "a", 5)}},
 		"both cas":           {false, []Op{compares(1, 9, 0, "a", 5), compares(1, 9, 0, "b", 6)}},
 		"refused rightly":    {true, []Op{sets(1, 2, "a", 5), became(compares(3, 4, 4, "b", 0), Refused)}},

@@ -49,7 +49,7 @@ func (d *Drawer) Do(
 	if len(d.seen) > 4*ringSize {
 		clear(d.seen) // most of these files are retired
 	}
-	if o.Out == Done {
+	if o.Out == Done && o.Verb != Del { // the model knows only revisions that the file has had
 		d.seen[o.Path] = o.At
 	}
 	ops.Add(o)
@@ -103,7 +103,7 @@ func sendOperation(ctx context.Context, one *client.Client, o *Op) (err error) {
 	return err
 }
 
-// newSet returns a transaction that does a SET if the file is not newer than rev.
+// newSet returns a transaction that does a SET with the revision rev.
 func newSet(o *Op, rev int64) *client.Txn {
 	t := new(client.Txn).Set(o.Path, rev, []byte(o.Value))
 	if o.lasting {
@@ -116,10 +116,16 @@ func newSet(o *Op, rev int64) *client.Txn {
 func newTxn(o *Op) *client.Txn {
 	dir, name := path.Split(o.Path)
 	file := client.Range{Dir: path.Clean(dir), From: name, To: name + "%"} // no name can stand between them
-	if o.Verb == Del {
-		return new(client.Txn).DelRange(file, o.Rev)
+	t := new(client.Txn)
+	if o.Verb == Cas {
+		t = newSet(o, client.Clobber)
 	}
-	t := newSet(o, client.Clobber)
+	if o.Rev > client.Missing {
+		t.Check(o.Path, client.Clobber)
+	}
+	if o.Verb == Del {
+		return t.DelRange(file, o.Rev)
+	}
 	if len(o.Value)%2 == 0 {
 		return t.Compare(o.Path, client.Revision, client.Greater|client.Not, o.Rev)
 	}

@@ -1,0 +1,29 @@
+"""Make the writes in a JSON file, and print their results. The arguments are a node and that file. See compare_and_set_test.go."""
+
+import json
+import sys
+
+import doozer
+
+
+def write(db: doozer.Client, form: str, path: str, rev: int, tree: int) -> None:
+    """Write the value "new" to a file, or delete it."""
+    if form == "set":
+        db.set(path, "new", rev=rev)
+    elif form == "set with a TTL":
+        db.set(path, "new", rev=rev, ttl=3600)
+    elif form == "del":
+        db.delete(path, rev=rev)
+    else:
+        step = doozer.delete(path, rev) if form == "del step" else (doozer.put_persistent if form == "persistent step" else doozer.put)(path, "new", rev)
+        filler = [doozer.check("/none", 0)] * (510 if form == "full transaction" else 0)
+        db.commit(doozer.put(path + "-other", "new", tree), step, *filler)
+
+
+with doozer.Client(sys.argv[1], timeout=60) as client, open(sys.argv[2], encoding="utf-8") as jobs:
+    for job in json.load(jobs):
+        try:
+            write(client, **job)
+            print("ok")
+        except doozer.Mismatch as why:
+            print("mismatch:", why)

@@ -131,7 +131,7 @@ func expectPastReads(t *testing.T, c *Client, memory map[string]int64) {
 	}
 
 	_, err := c.Set(shortContext(t), "/not/saved", memory["/f/0"], nil) // as if it had been deleted
-	assert.Equal(t, nil, err)
+	assert.T(t, errors.Is(err, ErrRevMismatch), err)
 	old := memory["/f/7"]
 	_, _, err = c.Get(shortContext(t), "/f/7", At(old))
 	assert.T(t, errors.Is(err, ErrTooLate), err)

@@ -197,10 +197,6 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 	if checksMark {
 		txn.Check(r.markPath(), r.mark.requiredRev())
 	}
-	if revs[other] > Missing {
-		// The deletion alone would succeed with an outdated view, if the file is already gone.
-		txn.Check(r.paths[other], revs[other])
-	}
 	txn.SetWithNote(path, revs[want.place], want.value, want.note).Set(ctl.Links+path, Clobber, []byte(r.session.name))
 	if !r.isPlain() || revs[other] == Clobber {
 		txn.Del(r.paths[other], revs[other])

@@ -44,6 +44,8 @@ func TestSettle(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrRevMismatch), err)
 
 	assert.Equal(t, nil, c.Del(shortContext(t), "/f", Clobber))
+	_, err = settle(created, "not ours") // it does not bring the file back
+	assert.T(t, errors.Is(err, ErrRevMismatch) && !isUnknown(err), err)
 	last, err := settle(Missing, "b")
 	assert.Equal(t, nil, err)
 	rev, err = settle(created, "ours") // before the deletion
@@ -125,8 +127,8 @@ func TestSettleAsksAgain(t *testing.T) {
 	}()
 
 	for i := range 3 {
-		q := p.expect(proto.Request_SET)
-		assert.Equal(t, int64(7), q.GetRev())
+		q := p.expect(proto.Request_TXN)
+		assert.Equal(t, int64(7), q.Steps[0].GetRev())
 		if i < 2 {
 			p.send(refusalOf(q, proto.Response_OTHER, "outcome unknown"))
 			continue
@@ -143,7 +145,7 @@ func TestSettleEnds(t *testing.T) {
 	c, p := pipeClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		p.expect(proto.Request_SET)
+		p.expect(proto.Request_TXN)
 		cancel()
 		p.recv()
 	}()

@@ -114,7 +114,7 @@ func (v View) Count(s Search) int {
 	if s.To != "" && s.From >= s.To {
 		return 0
 	}
-	files, isWhole := s.wholeRegion()
+	files, isWhole := v.wholeRegion(&s)
 	if isWhole && v.differsLittle(files) {
 		return v.countFromNewest(files)
 	}
@@ -138,12 +138,21 @@ func (v View) Count(s Search) int {
 	return n
 }
 
-// CountsQuickly reports whether Count(s) takes a time that does not grow with the data.
+// quickSearches is how many searches of a B-tree a quick count may need.
+const quickSearches = 2 * MaxNames
+
+// CountsQuickly reports whether Count(s) takes a short time, which does not grow with the data or with the
+// bounds.
 func (v View) CountsQuickly(s Search) bool {
 	if s.Owner != "" || s.Enter != nil {
 		return false
 	}
-	files, isWhole := s.wholeRegion()
+	// The limit is on the spans that the bounds can need, so the result reveals no name outside the range.
+	r := Range{s.Glob.Dir(), s.From, s.To}
+	if _, anyDepth := s.Glob.Below(r.Dir); anyDepth && (1+r.separators())*len(v.st.tree.levels) > quickSearches {
+		return false
+	}
+	files, isWhole := v.wholeRegion(&s)
 	return isWhole && v.differsLittle(files)
 }
 
@@ -170,15 +179,15 @@ func (v View) countUpTo(s Search, limit int) (n int, ok bool) {
 
 // wholeRegion returns the region of a search that selects all files of a range, either directly in the
 // directory or at any depth. ok is false for other searches.
-func (s *Search) wholeRegion() (files region, ok bool) {
+func (v View) wholeRegion(s *Search) (files region, ok bool) {
 	r := Range{s.Glob.Dir(), s.From, s.To}
 	depth := nameCount(r.Dir) + 1
 	switch _, anyDepth := s.Glob.Below(r.Dir); {
 	case s.Filter != nil || r.Dir == "/":
 	case anyDepth:
-		return region{r.spans(), depth, math.MaxInt}, true
+		return v.st.tree.regionOf(r), true
 	case s.Glob.String() == r.Dir+"/*":
-		return region{r.spans(), depth, depth}, true
+		return region{[]span{r.span()}, depth, depth}, true
 	}
 	return region{}, false
 }

@@ -23,7 +23,7 @@ func (r Range) Contains(path string) bool {
 
 // hasNameOf reports whether a path below r.Dir is at or below one of the names of the range.
 func (r Range) hasNameOf(path string) bool {
-	name, _, _ := strings.Cut(path[len(dirPrefix(r.Dir)):], "/")
+	name, _, _ := strings.Cut(path[len(strings.TrimSuffix(r.Dir, "/"))+1:], "/")
 	return r.hasName(name)
 }
 
@@ -31,12 +31,18 @@ func (r Range) hasName(name string) bool { return name >= r.From && (r.To == "" 
 
 // commonStart returns the longest text with which all names of the range begin.
 func (r Range) commonStart() string {
+	shared := commonLen(r.From, r.To)
 	for n := len(r.From); n > 0 && r.To != ""; n-- {
 		next := r.From[n-1] + 1
 		if next == '/' { // no name contains a slash
 			next++
 		}
-		if next > 0 && r.To <= r.From[:n-1]+string([]byte{next}) {
+		// The names that begin with From[:n] end at From[:n-1]+next. To differs from that at one byte.
+		at, end := n-1, next
+		if shared < at {
+			at, end = shared, r.From[shared]
+		}
+		if next > 0 && r.To[at:] <= string([]byte{end}) {
 			return r.From[:n]
 		}
 	}
@@ -125,10 +131,11 @@ func (v View) holdsForEach(files []*version, condition func(f *version) bool) bo
 // keeps them, so many directories take hardly longer than one with as many files.
 func (t *tree) fileIDs(r Range) iter.Seq[uint32] {
 	return func(yield func(id uint32) bool) {
-		spans := r.spans()
-		for depth := nameCount(r.Dir) + 1; t.levelRoot(depth) != nil; depth++ {
-			for _, s := range spans {
-				if !t.levelRoot(depth).EachFileBetween(s.from, s.to, yield) {
+		files := t.regionOf(r)
+		_, levels := t.countLevels(files)
+		for _, level := range levels {
+			for _, s := range files.spans {
+				if !level.EachFileBetween(s.from, s.to, yield) {
 					return
 				}
 			}
@@ -157,67 +164,10 @@ func sortIDs(ids iter.Seq[uint32], words int) iter.Seq[uint32] {
 	}
 }
 
-// span is the paths p with from <= p < to.
-type span struct{ from, to string }
-
-// spanBelow returns the span of the paths below dir.
-func spanBelow(dir string) span { return span{dir + "/", dir + "0"} } // "0" is the byte that follows "/"
-
-// spans returns spans that together are the paths of the range. Names are not in the order of the
-// paths below them: a is before a-b, but a-b/c is before a/c.
-func (r Range) spans() []span {
-	prefix := dirPrefix(r.Dir)
-	all := []span{{prefix + r.From, prefix + r.To}}
-	if r.To == "" {
-		all[0].to = spanBelow(prefix[:len(prefix)-1]).to
-	}
-
-	for n := 1; n < len(r.To); n++ {
-		if name := r.To[:n]; r.To[n] < '/' && r.hasName(name) {
-			all = append(all, spanBelow(prefix+name))
-		}
-	}
-
-	for n := 1; n < len(r.From); n++ {
-		if r.From[n] < '/' {
-			all = cutOut(all, spanBelow(prefix+r.From[:n]))
-		}
-	}
-
-	if r.Dir == "/" {
-		all = cutOut(cutOut(all, span{ctl.Dir, ctl.Dir + "\x00"}), spanBelow(ctl.Dir))
-	}
-	return all
-}
-
-// cutOut returns spans without the paths of a hole.
-func cutOut(spans []span, hole span) (rest []span) {
-	work.Count(len(spans) * (1 + work.Bytes(len(hole.from))))
-	for _, s := range spans {
-		for _, part := range []span{{s.from, min(s.to, hole.from)}, {max(s.from, hole.to), s.to}} {
-			if part.from < part.to {
-				rest = append(rest, part)
-			}
-		}
-	}
-	return rest
-}
-
 // countFiles returns the number of files in a range. It takes O(log n) steps, and the view must be
 // the newest one.
 func (v View) countFiles(r Range) int {
-	return v.st.tree.countIn(region{r.spans(), nameCount(r.Dir) + 1, math.MaxInt}).Files
-}
-
-// countIn counts the entries of a region.
-func (t *tree) countIn(r region) (sum btree.Count) {
-	for _, level := range r.levelsOf(t) {
-		for _, s := range r.spans {
-			n := level.CountBetween(s.from, s.to)
-			sum.Living, sum.Files = sum.Living+n.Living, sum.Files+n.Files
-		}
-	}
-	return sum
+	return v.st.tree.countIn(v.st.tree.regionOf(r)).Files
 }
 
 // selects reports whether path matches s.Glob, and lies within s.From and s.To.
@@ -262,8 +212,8 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 const usualDepth = 8
 
 // ExtraCost returns what applying a mutation costs in addition to its length, in bytes. That is
-// EntryWeight for each file in one of its ranges, and for each step above MaxStepsOfFormat0, and the size
-// of the new directories of deep paths.
+// EntryWeight for each step above MaxStepsOfFormat0, and the size of the new directories of deep paths.
+// RangeCost has the cost of its ranges.
 func (s *Store) ExtraCost(mutation []byte) (cost int) {
 	v, steps := s.View(), 0
 	_ = eachStep(mutation, func(o op, _ []byte) error {
@@ -272,12 +222,6 @@ func (s *Store) ExtraCost(mutation []byte) (cost int) {
 		}
 		if deep := nameCount(o.path) - usualDepth; deep > 0 && o.rec.kind() == kindSet && !v.versionOf(parentDir(o.path)).isDir() {
 			cost += deep * (EntryWeight + len(o.path))
-		}
-		if o.rec.kind() < kindCompareRange {
-			return nil
-		}
-		if st, ok := o.toStep(); ok {
-			cost += EntryWeight * v.countFiles(st.Range())
 		}
 		return nil
 	})

@@ -337,12 +337,13 @@ func checkOutside(steps []op, i int, writes []int) error {
 	})
 	for _, k := range writes[first:] {
 		path := steps[k].path
-		if !r.Contains(path) && !ctl.Contains(path) {
+		isInside := r.Contains(path)
+		if !isInside && !ctl.Contains(path) {
 			// The paths of a range are adjacent in writes, apart from those below /ctl, so the range has
 			// ended.
 			return nil
 		}
-		if r.Contains(path) && steps[k].rec.kind() == kindSet {
+		if isInside && steps[k].rec.kind() == kindSet {
 			return &StepError{max(i, k), errWrittenTwice}
 		}
 	}

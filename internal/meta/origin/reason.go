@@ -148,7 +148,8 @@ func firstFileIn(v store.View, r store.Range) (path string) {
 	if err != nil {
 		return ""
 	}
-	v.Search(store.Search{Glob: all, From: r.From, To: r.To}, func(f *store.File) bool {
+	outsideCtl := func(dir string) bool { return dir != ctl.Dir } // no range has these files, which can be many
+	v.Search(store.Search{Glob: all, From: r.From, To: r.To, Enter: outsideCtl}, func(f *store.File) bool {
 		if r.Contains(f.Path) {
 			path = f.Path
 		}

@@ -113,7 +113,8 @@ type openProposal struct {
 	author  string
 }
 
-// MaxQuickCost is the highest store.ExtraCost of a write that takes a few milliseconds at most.
+// MaxQuickCost is the highest store.ExtraCost and store.RangeCost of a write that takes a few
+// milliseconds at most.
 const MaxQuickCost = 1 << 20
 
 func (w *Writes) isFull() bool {
@@ -160,7 +161,11 @@ func (w *Writes) Propose(now int64, ps []api.Proposal) (isExpensive bool) {
 
 // proposeNow passes a write to consensus, unless it is refused. since is when the write arrived.
 func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
-	adds, err := w.admitWrite(p, now > since)
+	var adds []store.Claim
+	extra, err := w.st.RangeCost(p.Mutation) // first, since the check of quotas reads the ranges
+	if err == nil {
+		adds, err = w.admitWrite(p, now > since)
+	}
 	if err != nil {
 		if from != nil {
 			w.queue.finish(from)
@@ -169,7 +174,7 @@ func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
 		return
 	}
 
-	extra := w.st.ExtraCost(p.Mutation)
+	extra += w.st.ExtraCost(p.Mutation)
 	w.expensive = w.expensive || extra > MaxQuickCost
 	size := len(p.Mutation) + extra
 	var large *ticket

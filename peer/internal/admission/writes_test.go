@@ -1,9 +1,11 @@
 package admission
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -209,4 +211,14 @@ func TestRandomWritesLeaveNothingBehind(t *testing.T) {
 		assert.T(t, n.large.IsEmpty())
 		assert.Equal(t, make([]int, 5), []int{n.openBytes, n.exempt, n.queue.bytes, len(n.queue.flows), len(n.quotas.pending)})
 	})
+}
+
+// A transaction whose ranges would hold up the nodes is refused, and never reaches the log.
+func TestCostlyRangesAreNotProposed(t *testing.T) {
+	n := newFakeNode(t, store.Config{})
+	step := store.Step{Kind: store.DelRange, Path: "/d", From: strings.Repeat("a.", 2000)}
+	m, err := store.EncodeTxn(slices.Repeat([]store.Step{step}, 5))
+	assert.Equal(t, nil, err)
+	n.Propose(0, []api.Proposal{{Mutation: m, To: new(someone)}})
+	assert.T(t, len(n.entries) == 0 && len(n.answers) == 1 && errors.Is(n.answers[0].err, store.ErrRanges), n.answers)
 }

@@ -67,14 +67,18 @@
 //     its files are gone.
 //   - renewals.go, watch_renewals.go: renewals of sessions, which stay out of the history.
 //   - write_id.go, outcomes*.go: how a write that is sent again happens once.
+//   - range.go, compare.go: the steps with ranges and comparisons. range_spans.go: where the paths of a
+//     range are in the B-trees. range_cost.go: how much work the ranges of a transaction may be.
 //   - quota.go: how much is stored, and whether there is room for a mutation. The store only
 //     reports this: it applies everything in the log.
 //   - view.go, dir_cursor.go, listing.go, count.go, walk.go, arrivals.go, owners.go: reads.
 //     differences.go: how an older view differs from the newest tree. log.go: the latest changes
 //     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
-//     whose beginning fits the path are compared. watch_long.go: revisions with many changes. hold.go:
-//     the changes that the node's journal still lacks.
+//     whose beginning fits the path are compared. watch_long.go: revisions with many changes.
+//     watch_crowd.go, watch_deferred.go: the writer's budgets for notifying watches and for comparing
+//     globs. watch_turns.go: how watches share a processor. hold.go: the changes that the node's journal
+//     still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
 //     them. recovered.go, gap.go: how its history continues into a recovered cluster.

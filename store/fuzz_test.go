@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/test/kit/worktest"
 )
 
 // FuzzApply applies any bytes as a mutation. If they decode, encoding the result must give the same
@@ -157,9 +158,13 @@ func FuzzGlob(f *testing.F) {
 			return
 		}
 		want := toRegexp(glob).MatchString(path)
-		if g.Match(path) != want {
-			t.Fatalf("%q matches %q: %v, want %v", glob, path, !want, want)
-		}
+		steps := worktest.Measure(func() {
+			if g.Match(path) != want {
+				t.Fatalf("%q matches %q: %v, want %v", glob, path, !want, want)
+			}
+		})
+		_, most := g.pattern.MatchWithin(path, 0)
+		assert.T(t, steps.All <= most && most <= (len(glob)/64+1)*len(path), steps, most)
 	})
 }
 

@@ -94,4 +94,4 @@ func (g Glob) Path() (path string, ok bool) { return g.String(), !g.hasWildcard(
 func (g Glob) hasWildcard() bool { return g.pattern.Rest() != nil }
 
 // tokens returns the pattern in a normal form, in which each run of two or more stars is a single token.
-func (g Glob) tokens() string { return glob.Tokenize(g.pattern.String()) }
+func (g Glob) tokens() string { return g.pattern.Tokens() }

@@ -86,7 +86,7 @@ func (s *LogSearch) selects(path string) bool {
 // ok is false if these paths and their changes are more than a few thousand, or if Log is quicker.
 func (v View) FewChanges(g Glob, before int64) (events []Event, ok bool) {
 	h := &v.st.hist
-	entries, ok := v.st.changesOf(g, h.first, h.firstEntryFrom(min(before, v.at+1)), maxWhole)
+	entries, ok := v.st.changesOf(g, g.Match, h.first, h.firstEntryFrom(min(before, v.at+1)), maxWhole)
 	for _, i := range slices.Backward(entries) {
 		events = append(events, h.entry(i).toEvent())
 	}

@@ -80,6 +80,7 @@ func (s *Store) Replace(next *Store) error {
 	s.now.Store(st)
 	s.watchers.endBefore(st.rev, st.hist.first)
 	s.watchers.offered.Store(st.applied)
+	s.wakeMatcher()
 	s.waiters.wakeUpTo(st.applied)
 	return nil
 }

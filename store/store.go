@@ -147,8 +147,9 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	}
 
 	s.now.Store(st)
-	s.watchers.notify(&st.hist, &old.hist)
+	s.watchers.notify(st, &old.hist)
 	s.watchers.offered.Store(to)
+	s.wakeMatcher()
 	s.waiters.wakeUpTo(to)
 	return results
 }

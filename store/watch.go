@@ -19,24 +19,30 @@ type Watch struct {
 	untilRev   int64 // the highest revision of interest; MaxRev if the watch has no end
 	sinceEntry int64 // history entries below this existed when the watch began; notify ignores them
 	ready      chan struct{}
-	groupIndex int     // the watch's index in its watchGroup; only watchIndex uses it
-	previous   bool    // whether Next sets Event.Previous
 	taken      []int64 // matching entries that Next is about to return; only Next uses it
 	returnedTo int64   // Next has returned all matches below this entry; only Next uses it
 	// crowdedTo is the entry up to which changesOf has given up, because it would have had to read too
 	// many paths or versions. Below it, Next scans the history entry by entry.
 	crowdedTo int64
 
-	mu         sync.Mutex
-	searchFrom int64   // the entries [searchFrom, searchTo) have not been searched yet
-	searchTo   int64   // the end of the unsearched entries; while there are any, Watch.found is empty
-	returning  bool    // the last call of Next had something to return
-	passedEnd  bool    // Next has returned a change after untilRev
-	found      []int64 // the matching entries that the writer has reported, at most maxFound
-	err        error   // set when the watch ended
+	deferred   atomic.Pointer[deferredGroup] // nil unless the matcher notifies the watch: see watch_deferred.go
+	done       <-chan struct{}               // see EndWith; may be nil
+	groupIndex int32                         // the watch's index in its watchGroup; only watchIndex uses it
+	credit     int32                         // the steps that Next may spend on the glob before its next turn
+	turn       turnState                     // only Next uses it
+	previous   bool                          // whether Next sets Event.Previous
+	isOfPast   bool                          // untilRev was applied before the watch began
 
-	renewals    revSpan // the revisions that may have matching renewals which Next has not returned
+	mu          sync.Mutex
+	returning   bool // the last call of Next had something to return
+	passedEnd   bool // Next has returned a change after untilRev
 	renewalMode RenewalMode
+	searchFrom  int64   // the entries [searchFrom, searchTo) have not been searched yet
+	searchTo    int64   // the end of the unsearched entries; while there are any, Watch.found is empty
+	found       []int64 // the matching entries that the writer has reported, at most maxFound
+	err         error   // set when the watch ended
+
+	renewals revSpan // the revisions that may have matching renewals which Next has not returned
 }
 
 // maxFound limits how many matches the writer collects for a slow reader. Beyond it,
@@ -80,7 +86,7 @@ func (s *Store) WatchUntil(g Glob, from, until int64) (*Watch, error) {
 
 	w := &Watch{store: s, glob: g, fromRev: from, untilRev: until, sinceEntry: st.hist.next, ready: make(chan struct{}, 1)}
 	w.searchFrom, w.searchTo = st.hist.firstEntryFrom(from), st.hist.next
-	w.renewals = st.renewalsFor(g, from)
+	w.renewals, w.isOfPast = st.renewalsFor(g, from), until <= st.applied
 	if w.searchFrom < w.searchTo || !w.renewals.isEmpty() {
 		w.signalReady()
 	}
@@ -160,18 +166,28 @@ func (w *Watch) Quiet() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isIdle := !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo && w.renewals.isEmpty()
-	return w.err == nil && (isIdle || w.passedEnd)
+	return w.err == nil && (isIdle && !w.awaitsMatcher() || w.passedEnd)
 }
 
 // maxWhole is the largest number of events of one revision that Next always returns together. The
 // deletion of a range can have many more.
 const maxWhole = 4096
 
-// Next appends the available events to buf, without waiting. It returns at most limit events, and
-// the rest of the last transaction, unless that has more than maxWhole. If there are more, Ready
-// receives. Errors: ErrTooLate if changes that the watch still needed are no longer kept, and
-// ErrClosed. Both are final.
+// Next appends the available events to buf, without waiting for changes. It returns at most limit events,
+// and the rest of the last transaction, unless that has more than maxWhole. If there are more, Ready
+// receives. Errors: ErrTooLate if changes that the watch still needed are no longer kept, ErrClosed, and
+// that of EndWith. All are final.
 func (w *Watch) Next(buf []Event, limit int) ([]Event, error) {
+	w.beginMatching()
+	events, err := w.appendEvents(buf, limit)
+	if err := w.endMatching(); err != nil {
+		return events[:len(buf)], err
+	}
+	return events, err
+}
+
+// appendEvents does the work of Next.
+func (w *Watch) appendEvents(buf []Event, limit int) ([]Event, error) {
 	begin, goal := len(buf), len(buf)+limit
 	for len(buf) < goal && !w.isPastEnd(buf[begin:]) {
 		scan, until, renewals, err := w.takeFound(goal-len(buf) < limit)
@@ -270,7 +286,7 @@ func (w *Watch) appendRevision(h *history, buf []Event, i int64) ([]Event, int64
 	begin := len(buf)
 	for joined := true; joined; i++ {
 		s := h.entry(i)
-		if s.event && w.glob.Match(s.cur.record().path()) {
+		if s.event && w.matches(s.cur.record().path()) {
 			if len(buf)-begin == maxWhole {
 				return buf, i
 			}
@@ -295,7 +311,7 @@ func (w *Watch) searchHistory(st *state, buf []Event, goal int, scan, until int6
 		return buf, ErrTooLate
 	}
 	if w.glob.hasWildcard() && until-scan > fewChanges && scan >= w.crowdedTo {
-		if entries, ok := st.changesOf(w.glob, max(scan, h.firstEntryFrom(w.fromRev)), until, MaxRev); ok {
+		if entries, ok := st.changesOf(w.glob, w.matches, max(scan, h.firstEntryFrom(w.fromRev)), until, MaxRev); ok {
 			w.taken = entries
 			w.endSearch(until)
 			return buf, nil
@@ -334,8 +350,8 @@ func (w *Watch) endSearch(scan int64) {
 
 // changesOf returns the entries in [from, until) that change matching files. It reads the versions of
 // all paths that begin like the glob. If these are many, compared with the entries, or more than most, ok
-// is false.
-func (st *state) changesOf(g Glob, from, until, most int64) (entries []int64, ok bool) {
+// is false. matches compares a path with the glob.
+func (st *state) changesOf(g Glob, matches func(path string) bool, from, until, most int64) (entries []int64, ok bool) {
 	h, prefix := &st.hist, g.pattern.Prefix()
 	left := min((until-from)/16, most)
 	for depth := strings.Count(prefix, "/"); depth <= len(st.tree.levels); depth++ {
@@ -348,7 +364,7 @@ func (st *state) changesOf(g Glob, from, until, most int64) (entries []int64, ok
 			if left--; left < 0 {
 				return nil, false
 			}
-			if !g.Match(path) {
+			if !matches(path) {
 				continue
 			}
 
@@ -437,35 +453,58 @@ type watchers struct {
 	// reporting is the long revision of which the writer is notifying the watches, or 0.
 	reporting atomic.Int64
 
-	mu    sync.Mutex
-	index watchIndex
+	hasDeferred atomic.Bool // deferred is not empty
+	turn        sync.Mutex  // held by a watch that has much to compare: see watch_turns.go
+
+	mu         sync.Mutex
+	index      watchIndex
+	left       int              // the steps that the present Apply may still spend on globs
+	deferred   []*deferredGroup // the matcher's groups; the writer appends, and the matcher removes
+	isMatching bool             // the matcher runs
 }
 
-// notify notifies the watches of the changes and renewals that the newly published history h has gained
-// over the previous one, in the order of their revisions.
-func (ws *watchers) notify(h, before *history) {
+// notify notifies the watches of the changes and renewals that the newly published state has gained
+// over the previous history, in the order of their revisions.
+func (ws *watchers) notify(st *state, before *history) {
+	h := &st.hist
 	i, renewed := before.next, h.renewals.entries[before.renewals.next()-h.renewals.first:]
 	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {
 		return
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
+	ws.left = stepsPerApply
+	ws.index.search.crowd.begin(st)
+	defer ws.index.search.crowd.end()
 	for i < h.next || len(renewed) > 0 {
 		if len(renewed) > 0 && (i == h.next || renewed[0].cur.seqn < h.entry(i).cur.seqn) {
-			ws.index.notify(change{renewed[0].cur.record().path(), renewed[0].cur.seqn, unhistoric})
+			ws.notifyChange(st, change{renewed[0].cur.record().path(), renewed[0].cur.seqn, unhistoric})
 			renewed = renewed[1:]
 			continue
 		}
 		s := h.entry(i)
 		if s.joined && h.isLongFrom(i) {
-			i = ws.notifyLong(h, i)
+			i = ws.notifyLong(st, i)
 			continue
 		}
 		if s.event {
-			ws.index.notify(change{s.cur.record().path(), s.cur.seqn, i})
+			ws.notifyChange(st, change{s.cur.record().path(), s.cur.seqn, i})
 		}
 		i++
 	}
+}
+
+// notifyChange notifies the watches of one change of st, and defers the groups that would take too long.
+// The caller holds ws.mu.
+func (ws *watchers) notifyChange(st *state, c change) {
+	ws.left -= ws.index.notify(c, min(stepsPerChange+stepsPerByte*len(c.path), max(ws.left, 0)))
+	s := &ws.index.search
+	for _, g := range s.costly {
+		if !g.isDeferred {
+			ws.deferGroup(g, st, c)
+		}
+	}
+	s.costly = nil
 }
 
 // endBefore ends the watches that began before entry first with ErrTooLate. Replace calls it when the

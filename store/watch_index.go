@@ -9,12 +9,15 @@ import (
 	"github.com/ha/doozer/store/internal/glob"
 )
 
-// watchIndex finds the open watches that a change concerns. The cost hardly depends on the number
-// and the globs of the others. The watchers' mutex protects it.
+// watchIndex finds the open watches that a change concerns. For usual globs, the cost hardly depends on
+// the number of the others. For any globs, it has a budget: see watch_deferred.go. The watchers' mutex
+// protects it.
 type watchIndex struct {
 	groups map[string]*watchGroup // keyed by Glob.tokens, which is the path itself if there is no wildcard
 	root   globNode               // the trie of the globs with wildcards, except those in ctlRoot
 	search globSearch
+
+	deferred map[*watchGroup]*deferredGroup // the groups that the writer does not compare
 
 	// ctlRoot is the trie of the globs with wildcards below ctl.Dir. Every doozerd has several such
 	// watches, and a separate trie lets changes outside ctl.Dir skip them.
@@ -33,7 +36,11 @@ func (x *watchIndex) rootFor(tokens string) *globNode {
 type watchGroup struct {
 	glob    Glob
 	watches []*Watch
-	matches int // how many changes of the long revision that is being reported have matched
+	matches int32 // how many changes of the long revision that is being reported have matched
+
+	isDeferred bool // the matcher compares the glob, and the writer does not
+	isDetached bool // the group is deferred, and in no trie
+	hasRest    bool // the watches search the rest of the present Apply themselves
 }
 
 // change identifies one change of a file, for the watches that are notified of it.
@@ -43,26 +50,19 @@ type change struct {
 	idx  int64 // the change's history entry, or the constant unhistoric for a session's renewal
 }
 
-// notify notifies the watches of a group. long is nil unless the change is part of a long revision.
-func (g *watchGroup) notify(c change, long *longRevision) {
-	if long != nil && !long.noteMatch(g, c) {
-		return
-	}
-	work.Count(work.Visit * len(g.watches))
-	for _, w := range g.watches {
-		w.notify(c)
-	}
-}
-
-// notify notifies the watches that match a change.
-func (x *watchIndex) notify(c change) {
+// notify notifies the watches that match a change, and returns the steps that it has spent on globs. It
+// appends the groups that the budget did not suffice for to x.search.costly. The caller has to defer these.
+func (x *watchIndex) notify(c change, budget int) (steps int) {
+	s := &x.search
 	if g := x.groups[c.path]; g != nil {
-		g.notify(c, x.search.long)
+		s.notifyGroup(g, c)
 	}
-	x.search.notifyMatches(&x.root, c)
+	s.left = budget
+	s.notifyMatches(&x.root, c)
 	if ctl.Contains(c.path) {
-		x.search.notifyMatches(&x.ctlRoot, c)
+		s.notifyMatches(&x.ctlRoot, c)
 	}
+	return budget - s.left
 }
 
 func (x *watchIndex) addWatch(w *Watch) {
@@ -78,7 +78,10 @@ func (x *watchIndex) addWatch(w *Watch) {
 			x.rootFor(tokens).insertGroup(g, tokens)
 		}
 	}
-	w.groupIndex = len(g.watches)
+	if g.isDeferred {
+		w.deferred.Store(x.deferred[g])
+	}
+	w.groupIndex = int32(len(g.watches))
 	g.watches = append(g.watches, w)
 }
 
@@ -94,8 +97,35 @@ func (x *watchIndex) removeWatch(w *Watch) {
 		return
 	}
 	delete(x.groups, tokens)
-	if g.glob.hasWildcard() {
+	if g.glob.hasWildcard() && !g.isDetached {
 		x.rootFor(tokens).removeGroup(g, tokens)
+	}
+	if g.isDeferred {
+		x.setDeferred(g, nil)
+	}
+}
+
+// setDeferred notes that a group is deferred, or with a nil d that it no longer is.
+func (x *watchIndex) setDeferred(g *watchGroup, d *deferredGroup) {
+	if g.isDeferred = d != nil; d == nil {
+		x.deferred[g].isOver.Store(true)
+		delete(x.deferred, g)
+	} else if x.deferred == nil {
+		x.deferred = map[*watchGroup]*deferredGroup{g: d}
+	} else {
+		x.deferred[g] = d
+	}
+	for _, w := range g.watches {
+		w.deferred.Store(d)
+	}
+}
+
+// endDeferral makes the writer compare a deferred group again.
+func (x *watchIndex) endDeferral(g *watchGroup) {
+	x.setDeferred(g, nil)
+	if tokens := g.glob.tokens(); g.isDetached {
+		g.isDetached = false
+		x.rootFor(tokens).insertGroup(g, tokens)
 	}
 }
 
@@ -105,6 +135,7 @@ func (x *watchIndex) removeWatch(w *Watch) {
 type globNode struct {
 	group     *watchGroup // nil only at the root of an empty trie
 	token     byte        // the token that leads from the parent to this node
+	isWild    bool        // a wildcard is among the tokens that lead from the root to this node
 	keys      []byte      // keys[i] is the token that leads to kids[i]
 	kids      []*globNode
 	lastVisit uint64 // the visitID of the last search that came here
@@ -120,13 +151,14 @@ func (n *globNode) kid(token byte) *globNode {
 // insertGroup stores g in the trie whose root is n. tokens are the tokens of g's glob.
 func (n *globNode) insertGroup(g *watchGroup, tokens string) {
 	for depth := 0; n.group != nil; depth++ {
+		work.Count(work.Visit)
 		if depth == len(tokens) { // g can go no deeper, so it takes this node and the old group moves down
 			n.group, g = g, n.group
 			tokens = g.glob.tokens()
 		}
 		next := n.kid(tokens[depth])
 		if next == nil {
-			next = &globNode{token: tokens[depth]}
+			next = &globNode{token: tokens[depth], isWild: n.isWild || glob.IsWildcard(tokens[depth])}
 			n.keys, n.kids = append(n.keys, next.token), append(n.kids, next)
 		}
 		n = next
@@ -177,6 +209,10 @@ type globSearch struct {
 	firstVisit uint64        // visitID before the first byte of this path
 	current    []*globNode   // the nodes reached so far that have children
 	next       []*globNode
+
+	left   int           // the steps that the search may still take; negative once it has exceeded its budget
+	costly []*watchGroup // the groups that the search has left out for lack of steps
+	crowd  crowd
 }
 
 // notifyMatches notifies the watches below root that match a change.
@@ -197,6 +233,9 @@ func (s *globSearch) stepByte(c byte) {
 	s.visitID++
 	s.current, s.next = s.next, s.current[:0]
 	work.Count(work.Visit * len(s.current))
+	if s.left -= work.Visit * (len(s.current) - 1); s.left < 0 { // one node is free: that of the path itself
+		s.current = slices.DeleteFunc(s.current, s.cutIfWild)
+	}
 	for _, b := range s.current {
 		if b.token == glob.DoubleStar || b.token == glob.Star && c != '/' ||
 			b.token == glob.QuestionMark && glob.Continues(c) {
@@ -209,6 +248,22 @@ func (s *globSearch) stepByte(c byte) {
 	}
 }
 
+// cutIfWild takes all groups below b out of the trie and leaves them out of the search, if a wildcard
+// leads to b. It reports whether it did. Each of these groups has more than a wildcard at its end.
+func (s *globSearch) cutIfWild(b *globNode) bool {
+	if !b.isWild {
+		return false
+	}
+	for _, kid := range b.kids {
+		work.Count(work.Visit)
+		kid.group.isDetached = true
+		s.costly = append(s.costly, kid.group)
+		s.cutIfWild(kid)
+	}
+	b.keys, b.kids = nil, nil
+	return true
+}
+
 // visit enters the trie node b, which may be nil, and notifies its watches if their glob matches the
 // changed path. It also enters b's children for "*" and "**", since these can match the empty string.
 // Each glob is compared at most once for a path.
@@ -216,8 +271,14 @@ func (s *globSearch) visit(b *globNode) {
 	if b == nil || b.lastVisit == s.visitID {
 		return
 	}
-	if b.lastVisit < s.firstVisit && b.group.glob.Match(s.change.path) {
-		b.group.notify(s.change, s.long)
+	if g := b.group; b.lastVisit < s.firstVisit && !g.isDeferred {
+		budget := max(s.left, 0)
+		matches, steps := g.glob.pattern.MatchWithin(s.change.path, budget)
+		if steps > budget {
+			s.costly = append(s.costly, g)
+		} else if s.left -= steps; matches {
+			s.notifyGroup(g, s.change)
+		}
 	}
 	b.lastVisit = s.visitID
 	if len(b.kids) > 0 {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -85,7 +86,7 @@ func (m *indexModel) close(n int) {
 // twice.
 func (m *indexModel) offer(idx int64) {
 	path := m.text([]string{"a", "b", "/"}, func(s string) bool { return s != "/" && CheckPath(s) == nil })
-	m.x.notify(change{path: path, idx: idx})
+	m.x.notify(change{path: path, idx: idx}, math.MaxInt)
 	assert.Equal(m.t, change{}, m.x.search.change) // nothing of it is kept
 	for i, w := range m.watches {
 		var want []int64
@@ -166,7 +167,7 @@ func TestIndexAsksFew(t *testing.T) {
 		for i := range 10_000 {
 			x.addWatch(&Watch{glob: mustGlob(t, fmt.Sprintf(c.form, i))})
 		}
-		x.notify(change{path: c.path})
+		x.notify(change{path: c.path}, math.MaxInt)
 		assert.T(t, x.asked() <= c.most, c.form, x.asked())
 	}
 }
@@ -179,7 +180,7 @@ func TestIndexGoesOneWayOnce(t *testing.T) {
 	}
 	w := &Watch{glob: mustGlob(t, "/**"+strings.Repeat("a**", 60))}
 	x.addWatch(w)
-	x.notify(change{path: "/" + strings.Repeat("a", 100), idx: 5})
+	x.notify(change{path: "/" + strings.Repeat("a", 100), idx: 5}, math.MaxInt)
 	assert.Equal(t, []int64{5}, w.found)
 	assert.T(t, cap(x.search.current)+cap(x.search.next) < 1000)
 }

@@ -69,13 +69,14 @@ const notifiesPerLock = 1024
 
 // notifyLong notifies the watches of the long revision that begins at entry i, and returns the entry after
 // it. The caller holds ws.mu, which notifyLong releases from time to time.
-func (ws *watchers) notifyLong(h *history, i int64) int64 {
+func (ws *watchers) notifyLong(st *state, i int64) int64 {
+	h := &st.hist
 	long := &longRevision{end: h.endOfRevision(i)}
 	ws.index.search.long = long
 	ws.reporting.Store(h.entry(i).cur.seqn)
 	for ; i < long.end; i++ {
 		if s := h.entry(i); s.event {
-			ws.index.notify(change{s.cur.record().path(), s.cur.seqn, i})
+			ws.notifyChange(st, change{s.cur.record().path(), s.cur.seqn, i})
 		}
 		if i%notifiesPerLock == 0 {
 			ws.mu.Unlock()

@@ -62,7 +62,7 @@ func (w *Watch) nextRenewal(st *state, span revSpan) (*historyEntry, error) {
 	if w.renewalMode == AllRenewals && span.from <= st.hist.renewals.floor {
 		return nil, ErrTooLate
 	}
-	s := st.firstRenewalFrom(w.glob, span)
+	s := w.firstRenewalIn(st, span)
 	if s == nil {
 		w.skipRenewalsBelow(span.to)
 	} else if s.cur.seqn > span.from {
@@ -82,12 +82,12 @@ func (w *Watch) skipRenewalsBelow(seqn int64) {
 // can move to a node at once.
 const fewRenewals = 64
 
-// firstRenewalFrom returns the first listed renewal in a span that matches g, or nil.
-func (st *state) firstRenewalFrom(g Glob, span revSpan) *historyEntry {
-	list := &st.hist.renewals
+// firstRenewalIn returns the first listed renewal in a span that matches the watch, or nil.
+func (w *Watch) firstRenewalIn(st *state, span revSpan) *historyEntry {
+	g, list := &w.glob, &st.hist.renewals
 	entries := list.entries[list.indexFrom(span.from):]
 	for i := 0; i < len(entries) && entries[i].cur.seqn < span.to; i++ {
-		if g.Match(entries[i].cur.record().path()) {
+		if w.matches(entries[i].cur.record().path()) {
 			return &entries[i]
 		}
 		if i == fewRenewals && !g.hasWildcard() {

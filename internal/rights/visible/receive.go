@@ -49,6 +49,7 @@ func (c *Changes) nextBatch(ctx context.Context, to Receiver, limit int) (err er
 		}
 	}
 
+	c.watch.EndWith(ctx)
 	for {
 		c.batch, err = c.Next(c.batch, limit)
 		if c.pending = c.batch; err != nil || len(c.batch) > 0 {

@@ -2,6 +2,7 @@
 package glob
 
 import (
+	"math"
 	"strings"
 
 	"github.com/ha/doozer/internal/sys/work"
@@ -13,6 +14,7 @@ type Pattern struct {
 	prefix string     // the part before the first wildcard
 	rest   *Automaton // the rest, from the first wildcard on; nil if there is none
 	all    bool       // the rest is "**"
+	name   bool       // the rest is "*"
 }
 
 // Compile compiles a pattern. It does not check it.
@@ -20,7 +22,8 @@ func Compile(pattern string) Pattern {
 	p := Pattern{text: pattern, prefix: pattern}
 	if i := strings.IndexAny(pattern, "?*"); i >= 0 {
 		p.prefix = pattern[:i]
-		p.rest = newAutomaton(pattern[i:])
+		p.rest = newAutomaton(Tokenize(pattern), i)
+		p.name = pattern[i:] == "*"
 		p.all = len(pattern)-i >= 2 && strings.Trim(pattern[i:], "*") == ""
 	}
 	return p
@@ -32,22 +35,44 @@ func (p *Pattern) String() string { return p.text }
 // Prefix returns the part before the first wildcard.
 func (p *Pattern) Prefix() string { return p.prefix }
 
+// Tokens returns the result of Tokenize for the pattern.
+func (p *Pattern) Tokens() string {
+	if p.rest == nil {
+		return p.text
+	}
+	return p.rest.whole
+}
+
 // Rest returns the automaton for the part from the first wildcard on, or nil if the pattern has
 // none.
 func (p *Pattern) Rest() *Automaton { return p.rest }
 
 // Match reports whether the pattern matches the whole path.
 func (p *Pattern) Match(path string) bool {
+	matches, _ := p.MatchWithin(path, math.MaxInt)
+	return matches
+}
+
+// MatchWithin is Match for a caller with a budget. It also returns the most steps that the automaton takes
+// for the path. If these exceed the budget, it does not compare, and matches is false. A path without the
+// prefix takes no steps, and neither does a pattern whose only wildcard is a "*" or "**" at its end.
+func (p *Pattern) MatchWithin(path string, budget int) (matches bool, steps int) {
 	if !strings.HasPrefix(path, p.prefix) || p.text == "" {
-		return false
+		return false, 0
 	}
 	text := path[len(p.prefix):]
-	if p.rest == nil || p.all {
-		return p.all || text == ""
+	switch {
+	case p.rest == nil || p.all:
+		return p.all || text == "", 0
+	case p.name:
+		return strings.IndexByte(text, '/') < 0, 0
+	}
+	if steps = p.rest.words * (len(text) + 1); steps > budget {
+		return false, steps
 	}
 	var few [4]uint64
 	set := p.rest.begin(&few)
-	return p.rest.Step(set, text) && p.rest.Accepts(set)
+	return p.rest.Step(set, text) && p.rest.Accepts(set), steps
 }
 
 // Below reports whether the pattern matches some of the paths that begin with the text dir, such as
@@ -93,6 +118,7 @@ func (m *Automaton) acceptsAll(set []uint64) bool {
 // bit each, so the time is proportional to the length of the text for every pattern. State i means
 // that the tokens before number i have matched. An Automaton is immutable.
 type Automaton struct {
+	whole  string // the tokens of the whole pattern, including its prefix
 	tokens int
 	words  int         // the length of a set of states, in 64-bit words
 	row    [256]uint16 // for each byte value, its row in the table bits
@@ -103,9 +129,10 @@ type Automaton struct {
 	double []uint64    // the states whose token is "**"
 }
 
-func newAutomaton(pattern string) *Automaton {
-	tokens := Tokenize(pattern)
-	m := &Automaton{tokens: len(tokens), words: len(tokens)/64 + 1}
+// newAutomaton returns the automaton for the tokens of a pattern from number first on.
+func newAutomaton(whole string, first int) *Automaton {
+	tokens := whole[first:]
+	m := &Automaton{whole: whole, tokens: len(tokens), words: len(tokens)/64 + 1}
 	m.bits = make([]uint64, m.words) // row 0: bytes that are not in the pattern
 	m.one, m.after = make([]uint64, m.words), make([]uint64, m.words)
 	m.star, m.double = make([]uint64, m.words), make([]uint64, m.words)
@@ -143,6 +170,11 @@ const (
 	Star         = '*'
 	DoubleStar   = 0xff // a byte that never occurs in UTF-8
 )
+
+// IsWildcard reports whether a token is not a literal.
+func IsWildcard(token byte) bool {
+	return token == QuestionMark || token == Star || token == DoubleStar
+}
 
 // Tokenize replaces each run of two or more stars by one DoubleStar.
 func Tokenize(pattern string) (tokens string) {

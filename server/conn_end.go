@@ -61,7 +61,7 @@ func (c *conn) answerOutstanding() {
 }
 
 // endSearchesLocked cancels the contexts of the connection's long reads, including reads that have not
-// started yet. Streams continue.
+// started yet. They then find out whether the client has left: see startRead. Streams continue.
 func (c *conn) endSearchesLocked() {
 	c.leaving = true
 	for i := range c.requests.all {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/ha/doozer/internal/api"
@@ -20,5 +21,13 @@ func newError(code proto.Response_Err, detail string) error {
 }
 
 func missingArg(arg string) error { return newError(proto.Response_MISSING_ARG, arg) }
+
+// checkLength returns an error if a field of a request has more than limit bytes.
+func checkLength(field string, length, limit int) error {
+	if length <= limit {
+		return nil
+	}
+	return otherError(fmt.Sprintf("%s has %d bytes, and may have at most %d", field, length, limit))
+}
 
 func otherError(detail string) error { return newError(proto.Response_OTHER, detail) }

@@ -131,6 +131,9 @@ func (c *conn) servePastRev(i int32) error {
 	if !c.allows(access.Read) {
 		return errNoAccess
 	}
+	if len(c.call.Path) > store.MaxPath {
+		return store.ErrBadPath
+	}
 	c.srv.durable.NoteSeen()
 	byTime, at := c.call.All(proto.HasTime), time.UnixMilli(c.call.Time)
 	path, who, local := string(c.call.Path), c.who, c.call.Local
@@ -157,6 +160,12 @@ func (c *conn) servePastRev(i int32) error {
 // serveLog answers with a page of past changes. A page can occupy megabytes until the client reads it,
 // so a connection's LOG requests run one at a time.
 func (c *conn) serveLog(i int32) error {
+	if len(c.call.Path) > store.MaxPath {
+		return store.ErrBadPath
+	}
+	if err := checkLength("the filter", len(c.call.Value), maxLogFilter); err != nil {
+		return err
+	}
 	q, who, local := past.LogQuery{Path: string(c.call.Path)}, c.who, c.call.Local
 	if len(c.call.Value) > 0 && json.Unmarshal(c.call.Value, &q.LogFilter) != nil {
 		return errLogFilter
@@ -208,5 +217,8 @@ func (c *conn) searchLog(ctx context.Context, q past.LogQuery, who *rights.Login
 		}
 	}
 }
+
+// maxLogFilter is the most bytes in the filter of a LOG.
+const maxLogFilter = 64 << 10
 
 var errLogFilter = otherError("the value of LOG is not a filter in JSON")

@@ -35,8 +35,13 @@ type read struct {
 
 // isLong reports whether a read may take too long to run in the node's loop. That holds for streams and
 // most WALKs, for a directory that has to be searched for files that user may see, for a large directory at an
-// earlier revision, and for a GET with metadata that has to search the history.
+// earlier revision, and for a GET with metadata that has to search the history. It also holds if the
+// user's rules take long to decide.
 func (rd *read) isLong(v store.View, user *rights.User) bool {
+	if rd.page != nil && !user.DecidesRangeQuickly(len(rd.path)+len(rd.page.search.From)+len(rd.page.search.To)) ||
+		!user.DecidesQuickly(len(rd.path)) {
+		return true
+	}
 	if rd.page.hasNoFiles() {
 		return !rd.page.isQuick(v, user)
 	}

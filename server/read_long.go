@@ -49,8 +49,7 @@ func (c *conn) runJobs() {
 
 // startRead has a worker answer a read that may take long. The read's context ends when the request is
 // cancelled, and when the client closes its sending half, which looks the same as a client that has
-// left. The end of the context aborts only searches among files that are hidden from the user. For other
-// searches, see endingWithRequest.
+// left. A throttled search then wakes up, and finds out whether it has to end: see endingWithRequest.
 func (c *conn) startRead(v store.View, rd read) {
 	c.startJob(func() {
 		ctx, stop := context.WithCancel(c.ctx)
@@ -67,7 +66,7 @@ func (c *conn) startRead(v store.View, rd read) {
 }
 
 // answerLongRead answers a read of any kind, and blocks while the client does not read its responses. If
-// the end of ctx aborts a search, the request ends without its last response.
+// a search gives up, because no client waits for it, the request ends without its last response.
 func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	if c.isUnwanted(rd.index) {
 		c.release(rd.index)
@@ -96,8 +95,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 
 // endingWithRequest returns a view whose searches end soon after request i was cancelled, or its client has
 // left. A client that has closed only its sending half still wants its responses, so a probe tells the two
-// apart. A response has to follow the probe. So from then on, a search among hidden files also continues
-// for such a client.
+// apart. A response has to follow the probe.
 func (c *conn) endingWithRequest(v visible.View, i int32) visible.View {
 	return v.EndingIf(func() bool {
 		c.mu.Lock()
@@ -106,11 +104,7 @@ func (c *conn) endingWithRequest(v visible.View, i int32) visible.View {
 		if c.isUnwanted(i) {
 			return true
 		}
-		if isStream || !c.pc.Silent() {
-			return false
-		}
-		v.OutlastContext()
-		return c.pc.Probe() != nil
+		return !isStream && c.pc.Probe() != nil
 	})
 }
 
@@ -191,6 +185,10 @@ func newPage(call *proto.Call, g store.Glob) (*page, error) {
 	var p proto.CallPage
 	if err := p.Decode(call.Page); err != nil {
 		return nil, otherError(err.Error())
+	}
+	longest := max(len(p.From), len(p.To), len(p.After), len(p.Owner))
+	if err := checkLength("from, to, after or owner of the page", longest, store.MaxPath); err != nil {
+		return nil, err
 	}
 	s := store.Search{Glob: g, From: string(p.From), To: string(p.To), After: string(p.After), Owner: string(p.Owner)}
 	if strings.Contains(s.From+s.To, "/") {

@@ -62,6 +62,30 @@ func TestLongReadEndsWithItsConnection(t *testing.T) {
 	c.expectEnd()
 }
 
+// Throttled searches end when their client closes the connection, without another response that could fail.
+func TestThrottledSearchesEndWithTheirConnection(t *testing.T) {
+	w := withLongSearches(t)
+	for name, search := range longSearches() {
+		c := w.dialUser()
+		for tag := range int32(3 * maxWorkers) {
+			c.send(search.tag(tag))
+		}
+		poll.Until(t, name+" waits", func() bool { return w.searching() == maxWorkers })
+		c.conn.Close()
+		poll.Until(t, name+" has ended", func() bool { return len(w.all.conns()) == 1 })
+	}
+}
+
+// searching counts the workers of the first server.
+func (w *twins) searching() (n int) {
+	for c := range w.all.conns() {
+		c.mu.Lock()
+		n += c.workers
+		c.mu.Unlock()
+	}
+	return n
+}
+
 // A half-closed client gets whole frames or none, wherever a search among hidden files is at that moment.
 func TestProbeIsFollowedByResponse(t *testing.T) {
 	w := withHiddenFiles(t)

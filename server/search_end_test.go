@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"io"
 	"testing"
 	"time"
 
@@ -77,19 +76,24 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 	poll.Until(t, "the client has left", func() bool { return len(w.all.conns()) == 0 })
 }
 
-// A client that has closed its sending half gets no response to a search that has ended early. An
-// error would say that there are no files.
+// A client that has closed its sending half gets the responses to all its searches among hidden files.
 func TestHalfClosedSearches(t *testing.T) {
-	w := withLongSearches(t)
+	w := withHiddenFiles(t)
 	for name, search := range longSearches() {
+		const requests = 5
 		c := w.dialUser()
-		c.send(search)
-		poll.Until(t, name+" begins", func() bool { return w.busyWorkers() > 0 })
-		c.closeWrite()
-		if err := c.in.Read(); err != io.EOF {
-			t.Errorf("%s: the response is %s, error %v", name, show(c.recv()), err)
+		for tag := range int32(requests) {
+			c.send(search.tag(tag))
 		}
-		poll.Until(t, name+" has ended", func() bool { return w.busyWorkers() == 0 })
+		c.closeWrite()
+		for ended := 0; ended < requests; {
+			r := c.recv()
+			assert.T(t, r.ErrCode == nil || r.GetErrCode() == proto.Response_RANGE, name, r)
+			if r.ErrCode != nil || r.GetFlags()&done != 0 || name == "one match" {
+				ended++
+			}
+		}
+		c.expectEnd()
 	}
 }
 

@@ -121,6 +121,9 @@ func (c *conn) serveSelf(i int32) error {
 // changes nothing. The refusal names the cluster, so that a mirror can tell that it has reached another
 // cluster, and keep its saved copy.
 func (c *conn) serveAccess(i int32) error {
+	if err := checkLength("the secret", len(c.call.Value), maxPendingFrame); err != nil {
+		return err
+	}
 	who, ok := c.cfg.Secrets.Identify(c.cfg.Node.Users(), c.call.Value)
 	if !ok {
 		c.noteWrongSecret()

@@ -119,17 +119,8 @@ func (rq *request) visible(v store.View) visible.View { return visible.New(rq.ct
 // searches end soon after the client has left.
 func (rq *request) searched(v store.View) visible.View { return rq.endingWithClient(rq.visible(v)) }
 
-// endingWithClient returns a view whose searches end soon after the client has left. Once hasLeft has sent
-// status 200, no error can follow, so a search among hidden files then also goes on for a half-closed client.
-func (rq *request) endingWithClient(v visible.View) visible.View {
-	return v.EndingIf(func() bool {
-		hasLeft := rq.hasLeft()
-		if rq.hasBegun {
-			v.OutlastContext()
-		}
-		return hasLeft
-	})
-}
+// endingWithClient returns a view whose searches end soon after the client has left.
+func (rq *request) endingWithClient(v visible.View) visible.View { return v.EndingIf(rq.hasLeft) }
 
 // may reports whether the sender has a permission for a file. The node checks each write, too.
 func (rq *request) may(right rights.Right, path string) bool {

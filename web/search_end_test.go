@@ -22,8 +22,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// A client that has closed its sending half does not wait for a search among hidden files. The
-// answer does not say that nothing was found.
+// A client that has closed its sending half gets the result of a search among hidden files. A search that
+// decides about the status cannot find out whether the client is still there, and so ends with an error.
 func TestHalfClosedSearches(t *testing.T) {
 	st, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
@@ -45,11 +45,7 @@ func TestHalfClosedSearches(t *testing.T) {
 	}
 
 	n.ask("rw", "PUT", "/v1/files/services/last/shown", "127.0.0.1:80")
-	who, ok := n.node.Users().Login("deploy", []byte(userPassword))
-	assert.T(t, ok)
-	rightstest.Owe(t, who, time.Hour)
 	for _, address := range []string{
-		"/v1/files/services",
 		"/v1/walk",
 		"/v1/prometheus-sd",
 		"/v1/services",
@@ -57,8 +53,16 @@ func TestHalfClosedSearches(t *testing.T) {
 		"/v1/elections/services",
 	} {
 		got := n.askHalfClosed(userPassword, address)
-		assert.Equal(t, http.StatusBadRequest, got.StatusCode, address)
+		body, err := io.ReadAll(got.Body)
+		assert.T(t, err == nil && got.StatusCode == http.StatusOK, address, err, got.Status)
+		assert.T(t, json.Valid(body), address, string(body))
+		assert.T(t, address != "/v1/walk" || strings.Contains(string(body), "/services/last/shown"), string(body))
 	}
+
+	who, ok := n.node.Users().Login("deploy", []byte(userPassword))
+	assert.T(t, ok)
+	rightstest.Owe(t, who, time.Hour)
+	assert.Equal(t, http.StatusBadRequest, n.askHalfClosed(userPassword, "/v1/files/services").StatusCode)
 }
 
 // askHalfClosed sends a request with a password, and closes the sending half of the connection.

@@ -3,6 +3,7 @@ package rights
 import (
 	"iter"
 
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store"
 )
 
@@ -60,6 +61,31 @@ func (u *User) lastRulesFirst() iter.Seq[*Rule] {
 			rules = u.joined[left-1].Rules
 		}
 	}
+}
+
+// quickSteps is how many steps of package work the rules may take for a read in the node's loop.
+const quickSteps = 64 << 10
+
+// DecidesQuickly reports whether the rules take little time for any path of the given length.
+func (u *User) DecidesQuickly(length int) bool { return u.countRules()*length <= quickSteps }
+
+// DecidesRangeQuickly is DecidesQuickly for a range. Each rule can split a range into further parts, and is
+// compared with each part: see readsAllParts.
+func (u *User) DecidesRangeQuickly(length int) bool {
+	rules := u.countRules()
+	return rules*(length+rules*work.Search) <= quickSteps
+}
+
+// countRules returns the number of rules that apply to the user.
+func (u *User) countRules() int {
+	if u.IsAdmin() {
+		return 0
+	}
+	n := len(u.Rules)
+	for _, group := range u.joined {
+		n += len(group.Rules)
+	}
+	return n
 }
 
 // FindRule returns the place of a rule that May has returned: the user or the group that has it,

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store"
 )
 
@@ -24,6 +25,7 @@ func (u *User) DirectlyIn(r store.Range) Extent {
 func (u *User) readsAllParts(r store.Range) bool {
 	undecided := []store.Range{r}
 	for rule := range u.lastRulesFirst() {
+		work.Count(work.Search * len(undecided))
 		var rest []store.Range
 		for _, part := range undecided {
 			some, all := rule.Glob.DirectlyIn(part)

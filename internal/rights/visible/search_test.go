@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/store"
 )
 
@@ -48,15 +50,35 @@ func TestDeletionsEndWithTheRequest(t *testing.T) {
 	assert.T(t, passed < rights.SearchPart && v.GaveUp(), passed)
 }
 
-// A search among hidden files ends with its context, without a question about its client. The question
-// may send the beginning of an answer, which the search would then have to complete.
-func TestThrottledSearchAsksNothing(t *testing.T) {
-	w := newWatched(t, "/**", "u")
+// After the end of its context, a search among hidden files continues for as long as its client waits.
+func TestThrottledSearchOutlastsItsContext(t *testing.T) {
+	w, all := newWatched(t, "/**", "u"), withFiles(t, 3*rights.SearchPart)
+	w.setRules("read /d/*000")
+	ctx, halfClose := context.WithCancel(t.Context())
+	halfClose()
+	search := store.Search{Glob: store.MustCompileGlob("/d/*")}
+	v, found := New(ctx, all, w.who.User()).EndingIf(func() bool { return false }), 0
+	v.Search(search, func(*store.File) bool { found++; return true })
+	assert.T(t, !v.GaveUp() && found == 13, found)
+
+	rightstest.Owe(t, w.who, time.Hour)
+	asked := 0
+	v = New(ctx, all, w.who.User()).EndingIf(func() bool { asked++; return asked > 3 })
+	v.Search(search, func(*store.File) bool { return true })
+	assert.T(t, v.GaveUp() && asked == 4, asked)
+}
+
+// A request that consists of many short searches ends when its client has left, although none of them sleeps.
+func TestShortSearchesEndWithTheRequest(t *testing.T) {
+	w, all := newWatched(t, "/**", "u"), withFiles(t, 100)
 	w.setRules("read /d/*x")
 	ctx, leave := context.WithCancel(t.Context())
 	leave()
-	v := New(ctx, withFiles(t, 3*rights.SearchPart), w.who.User())
-	v = v.EndingIf(func() bool { t.Error("the search has asked"); return false })
-	v.Search(store.Search{Glob: store.MustCompileGlob("/d/*")}, nil)
-	assert.T(t, v.GaveUp())
+	plain := func() View { return New(ctx, all, w.who.User()) }
+	for _, v := range []View{plain(), plain().EndingWith(ctx)} {
+		for range rights.SearchPart/100 + 1 {
+			v.Search(store.Search{Glob: store.MustCompileGlob("/d/*")}, nil)
+		}
+		assert.T(t, v.GaveUp())
+	}
 }

@@ -3,6 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 	"slices"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -102,12 +103,11 @@ func PrefixRange(prefix string) Range {
 
 // commonPrefix returns the longest text with which all keys of the range begin.
 func (r Range) commonPrefix() string {
-	for n := len(r.From); n > 0; n-- {
-		if end := PrefixRange(r.From[:n]).To; end == "" || r.To != "" && r.To <= end {
-			return r.From[:n]
-		}
-	}
-	return ""
+	// If a prefix covers the range, each shorter one does too.
+	return r.From[:sort.Search(len(r.From), func(i int) bool {
+		end := PrefixRange(r.From[:i+1]).To
+		return end != "" && (r.To == "" || r.To > end)
+	})]
 }
 
 // Dir is the directory with the files of all keys.

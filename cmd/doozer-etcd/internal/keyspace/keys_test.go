@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -50,5 +51,16 @@ func TestRangesOfFiles(t *testing.T) {
 			assert.T(t, !in || glob.Match(d.Path(key)), keys, key)
 		}
 		assert.T(t, !inRange.Contains(d.compacted()), keys)
+	}
+}
+
+// A test of each prefix, one after the other, would copy half a terabyte for the longest range.
+func TestCommonPrefix(t *testing.T) {
+	long := strings.Repeat("k", MaxRequest/2)
+	for r, want := range map[Range]string{
+		{"ab", "ac"}: "ab", {"abc", "ac"}: "ab", {"ab", "ad"}: "a", {"a", "c"}: "", {"a", ""}: "",
+		{"\xff\xffa", ""}: "\xff\xff", {"a\xffb", "b"}: "a\xff", {long, "l"}: "k",
+	} {
+		assert.Equal(t, want, r.commonPrefix())
 	}
 }

@@ -3,6 +3,8 @@ package keyspace
 import (
 	"maps"
 	"slices"
+	"sort"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -85,11 +87,12 @@ func checkOp(op *pb.RequestOp, ops int) error {
 // transactions can have 100,000 keys, so these are in a set.
 type writes struct {
 	puts    map[string]bool
-	deleted []Range
+	deleted []Range // sorted, and apart from each other
 }
 
 func (w *writes) deletes(key string) bool {
-	return slices.ContainsFunc(w.deleted, func(r Range) bool { return r.Contains(key) })
+	after := sort.Search(len(w.deleted), func(i int) bool { return w.deleted[i].From > key })
+	return after > 0 && w.deleted[after-1].Contains(key)
 }
 
 // overlaps reports whether one of w and other puts a key that the other one puts or deletes. Two
@@ -113,7 +116,25 @@ func (w *writes) overlaps(other *writes) bool {
 
 func (w *writes) add(more *writes) {
 	maps.Copy(w.puts, more.puts)
-	w.deleted = append(w.deleted, more.deleted...)
+	if len(more.deleted) > 0 {
+		w.deleted = joinRanges(append(w.deleted, more.deleted...))
+	}
+}
+
+// joinRanges sorts ranges, and joins those that overlap. It reuses the slice.
+func joinRanges(ranges []Range) []Range {
+	ranges = slices.DeleteFunc(ranges, Range.isEmpty)
+	slices.SortFunc(ranges, func(a, b Range) int { return strings.Compare(a.From, b.From) })
+	joined := ranges[:0]
+	for _, r := range ranges {
+		switch last := len(joined) - 1; {
+		case last < 0 || !joined[last].Contains(r.From):
+			joined = append(joined, r)
+		case r.To == "" || joined[last].To != "" && joined[last].To < r.To:
+			joined[last].To = r.To
+		}
+	}
+	return joined
 }
 
 // WritesOf returns the writes of both branches of a transaction, or an error if a branch writes a

@@ -2,6 +2,8 @@ package keyspace
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -41,4 +43,20 @@ func TestDuplicateAmongManyKeys(t *testing.T) {
 	q.Success = append(q.Success, nest(0))
 	_, err = WritesOf(q)
 	assert.Equal(t, rpctypes.ErrGRPCDuplicateKey, err)
+}
+
+// The joined ranges of a transaction's deletions have the same keys as the single ones.
+func TestJoinedDeletions(t *testing.T) {
+	rng, keys := rand.New(rand.NewPCG(1, 2)), []string{"", "a", "a\x00", "ab", "b", "c", "d", "e"}
+	for range 2000 {
+		w, all := &writes{puts: map[string]bool{}}, []Range(nil)
+		for range rng.IntN(5) {
+			r := Range{keys[1+rng.IntN(len(keys)-1)], keys[rng.IntN(len(keys))]}
+			all = append(all, r)
+			w.add(&writes{deleted: []Range{r}})
+		}
+		for _, key := range keys {
+			assert.Equal(t, slices.ContainsFunc(all, func(r Range) bool { return r.Contains(key) }), w.deletes(key), all, key)
+		}
+	}
 }

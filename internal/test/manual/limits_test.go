@@ -29,6 +29,8 @@ func TestLimitsAreDocumented(t *testing.T) {
 		"store.MaxNames":           number(store.MaxNames),
 		"store.MaxSteps":           number(store.MaxSteps),
 		"store.MaxTxnNames":        number(store.MaxTxnNames),
+		"store.MaxRangeFiles":      number(store.MaxRangeFiles),
+		"store.MaxRangeSearches":   number(store.MaxRangeSearches),
 		"client.MaxHolders":        number(client.MaxHolders),
 		"client.MaxLocks":          number(client.MaxLocks),
 		"proto.DefaultLease":       fmt.Sprintf("%g s", proto.DefaultLease.Seconds()),

@@ -227,14 +227,16 @@ async def check_cancelled_reads(db: doozer.AsyncClient) -> None:
 
 async def check_close_while_opening(db: doozer.AsyncClient) -> None:
     """close also ends what is being opened, at whichever step that is."""
-    for begin in (db.session, lambda: db.mirror("/o/*"), lambda: db.discover("/o"), lambda: db.register("/o", "a", "x")):
+    for call, *args in ("session",), ("mirror", "/o/*"), ("discover", "/o"), ("register", "/o", "a", "x"):
         for turns in range(0, 60, 6):
-            tasks, opening = asyncio.all_tasks(), asyncio.create_task(begin())
+            closing = doozer.AsyncClient(URL, timeout=60)
+            await closing.list("/o")
+            tasks, opening = asyncio.all_tasks(), asyncio.create_task(getattr(closing, call)(*args))
             for _ in range(turns):
                 await asyncio.sleep(0)
-            await db.close()
+            await closing.close()
             await asyncio.wait([opening])
-            assert opening.exception() is None or "was closed" in str(opening.exception())
+            assert opening.exception() is None or "closed" in str(opening.exception())
             assert asyncio.all_tasks() <= tasks and not await paths(db, "/ctl/sess/*"), turns
 
 
@@ -310,7 +312,7 @@ async def check_all() -> None:
         await check_cancellation(db, folder)
     for is_lost in (False, True):
         await check_delayed_request(db, is_lost)
-    for check in (check_cancelled_reads, check_async_health, check_backlog, check_long_values):
+    for check in (check_async_health, check_backlog, check_long_values, check_cancelled_reads):  # the last one closes the client
         await check(db)
     await db.close()
     gc.collect()

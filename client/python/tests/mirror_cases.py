@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import json
+import logging
 import os
 import queue
 import random
@@ -12,7 +13,7 @@ import threading
 import time
 import tracemalloc
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable
 
 import doozer
 from doozer import _failover
@@ -47,7 +48,8 @@ class Answer(http.server.BaseHTTPRequestHandler):
         if "limit=1" in self.path:
             self.send_json(200, {"rev": node.rev + 1, "files": []})
         elif self.path.startswith("/v1/walk"):
-            self.send_files(node.steps.get())
+            if step := node.steps.get():
+                self.send_files(step)
         elif node.refusal is not None:
             (status, error), node.refusal = node.refusal, None
             self.send_json(status, error)
@@ -114,27 +116,29 @@ def check(case: dict) -> None:
     for step in steps:
         node.steps.put(step)
         if "error" in step:
-            check_end(mirror, changes, step["error"])
+            check_hidden(mirror, lambda: mirror.wait(1 << 60), step["error"])
+            check_hidden(mirror, lambda: mirror.get("/m/a"), step["error"])
         elif "differences" in step:
             got = {path: [old and old.text, new and new.text] for path, old, new in next(changes)}
             assert got == step["differences"], (case, got)
             assert mirror.view.rev == step["rev"] and mirror.problem is None, (case, mirror.view, mirror.problem)
     mirror.close()
     node.steps.put(None)
-    check_end(mirror, changes, steps[-1].get("error", "DoozerError"))
+    if any("differences" in step for step in steps):  # a loop that begins after close raises an error
+        assert next(changes, None) is None
+    check_hidden(mirror, lambda: mirror.get("/m/a"), "DoozerError")
     node.shutdown()
     node.server_close()
 
 
-def check_end(mirror: doozer.Mirror, changes: Iterator, name: str) -> None:
-    """A mirror that has ended does not show old files."""
+def check_hidden(mirror: doozer.Mirror, read: Callable, name: str) -> None:
+    """A mirror that is closed, or whose files are forbidden, does not show old files."""
     try:
-        assert next(changes, None) is None
-        mirror.get("/m/a")
+        read()
     except doozer.DoozerError as why:
         assert type(why).__name__ == name and mirror.problem is why, why
     else:
-        raise AssertionError("the mirror has not ended")
+        raise AssertionError("the mirror shows its files")
 
 
 def start_mirror(paths: list) -> tuple:
@@ -249,6 +253,7 @@ def check_fork_in_loop() -> None:
 
 
 def main() -> None:
+    logging.getLogger("doozer").setLevel(logging.ERROR)
     with open(sys.argv[1], encoding="utf-8") as table:
         cases = json.load(table)["mirrors"]
     for case in cases:

@@ -31,4 +31,13 @@ with doozer.Client(sys.argv[1], timeout=60) as db, ThreadPoolExecutor() as threa
     db.delete(second.check["path"])
     assert second.wait_lost() and first.held
     assert first.token < second.token < waiter.result().token
+
+    with db.session(lease=3600) as session:  # Its threads hold a semaphore together, up to the limit.
+        locks = list(threads.map(lambda _: session.semaphore("/own", 3, 0), range(3)))
+        db.commit(*(lock.check for lock in locks))
+        assert len({lock.token for lock in locks}) == 3 and isinstance(threads.submit(session.semaphore, "/own", 3, 0).exception(), doozer.Locked)
+        waiter = threads.submit(session.semaphore, "/own", 3)
+        max(locks, key=lambda lock: lock.token).release()
+        assert waiter.result().held and sum(lock.held for lock in locks) == 2 and len(db.list("/ctl/sess")) == 6
+    assert not any(lock.held for lock in locks) and not db.list("/own") and len(db.list("/ctl/sess")) == 3
 print("all is well")

@@ -210,7 +210,7 @@ def check_busy_watch(db: doozer.Client, keep: Callable) -> None:
 
 
 def check_close(db: doozer.Client, keep: Callable) -> None:
-    """The end of a with statement ends all that the client has opened, also for a reader that waits. The client stays usable."""
+    """The end of a with statement ends all that the client has opened, also for a reader that waits. Single reads still work."""
     connections, path = note_connections(db), DIR + "/close"
     admin.set(path + "/file", "")
     with db:
@@ -314,12 +314,11 @@ def check_fork(db: doozer.Client, keep: Callable) -> None:
 def check_warnings(db: doozer.Client, keep: Callable) -> None:
     """Mistakes that would be silent name their cause."""
     db.set(DIR + "/report/schedule", "")
-    keep(db.watch(DIR + "/report"))
     session = keep(db.session())
     for timeout in (0, 1.9):
         assert "/report/schedule is in the way" in failure(doozer.Locked, session.lock, DIR + "/report", timeout)
     keep(db.register(DIR, "server", "", doozer.HealthCheck(lambda: True, timeout=60)))
-    until(lambda: all(text in str(warnings) for text in ("/report/**", "schedule is in the way", "positional argument")))
+    until(lambda: all(text in str(warnings) for text in ("schedule is in the way", "positional argument")))
 
 
 logging.captureWarnings(True)  # Python 3.12 warns of the fork

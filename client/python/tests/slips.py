@@ -17,6 +17,7 @@ import time
 import warnings
 from collections.abc import Iterator
 from logging.handlers import BufferingHandler
+from types import SimpleNamespace
 from typing import Any, Callable
 from unittest import mock
 
@@ -44,22 +45,17 @@ class Scene:
         with self.db.register("/services/api", "a", "a:1", check=HealthCheck(run, timeout=60)):
             wait_until(lambda: any(b"no check" not in file.value for file in self.db.walk(path).files))
 
-    def register_with_results(self, results: list[object]) -> None:
-        """Register a server until its health check has returned these results."""
-        check = HealthCheck(lambda _: results.pop(0) if results else None, interval=0.01, timeout=60)
-        with self.db.register("/services/api", "a", "a:1", check=check):
-            wait_until(lambda: not results)
+    def register_sick(self, result: object) -> None:
+        """Register a server whose health check has a failing result. Each registration logs its own warning, so the log keeps the last."""
+        LOG.flush()
+        self.register_until(lambda _: result, "/ctl/unhealthy/services/api/a")
+        wait_until(lambda: LOG.buffer)
 
     def drain(self, seconds: float) -> None:
         """Drain a server without the wait."""
         server = self.db.register("/services/api", "a", "a:1")
         with mock.patch.object(type(server._runtime), "sleep", mock.AsyncMock()):
             server.drain(seconds)
-
-    def set_durably(self, durable: Any) -> None:
-        """Ask for a durable write, which a node without a journal refuses."""
-        with contextlib.suppress(DoozerError):
-            self.db.set("/ttl", "", None, durable)
 
     def lock(self, timeout: Any = None) -> Any:
         """Take a lock, and release it."""
@@ -103,14 +99,14 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a client file for an address", lambda _: doozer.Client("web.client"), ValueError, "not the address"),
     ("a timeout for a secret", lambda _: doozer.Client(URL, 5), TypeError, "a secret is"),
     ("a path for a TLS context", lambda _: doozer.Client(URL.replace("http", "https"), tls="ca.pem"), TypeError, "SSLContext"),
-    ("TLS with a plain address", lambda _: doozer.Client(URL, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)), WARNING, "not encrypted"),
+    ("TLS with a plain address", lambda _: doozer.Client(URL, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)), ValueError, "not encrypted"),
     # Globs and paths
     ("a directory with a slash", lambda s: s.db.walk("/dir/"), DoozerError, "bad path"),
-    ("a future directory for mirror", lambda s: s.db.mirror("/flags").get("/flags/new"), WARNING, "can never have '/flags/new'"),
-    ("one star for two", lambda s: "/dir/sub/file" in s.db.mirror("/dir/*"), WARNING, "can never have"),
-    ("an empty glob for walk", lambda s: s.db.walk(""), WARNING, "all files"),
-    ("an empty glob for watch", lambda s: enter(s.db.watch("")), WARNING, "all files"),
-    ("an empty glob for follow", lambda s: next(s.db.follow("")), WARNING, "all files"),
+    ("a future directory for mirror", lambda s: s.db.mirror("/flags").get("/flags/new"), DoozerError, "can never have '/flags/new'"),
+    ("one star for two", lambda s: s.db.mirror("/dir/*").get("/dir/sub/file"), DoozerError, "can never have"),
+    ("an empty glob for walk", lambda s: s.db.walk(""), DoozerError, "all files"),
+    ("an empty glob for watch", lambda s: enter(s.db.watch("")), DoozerError, "all files"),
+    ("an empty glob for follow", lambda s: next(s.db.follow("")), DoozerError, "all files"),
     ("an empty glob for mirror", lambda s: s.db.mirror(""), DoozerError, "empty"),
     ("several globs", lambda s: s.db.watch(["/a", "/b"]), TypeError, "a glob is"),
     ("a relative glob", lambda s: next(s.db.follow("dir/**")), DoozerError, "bad path"),
@@ -133,14 +129,14 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a file for lock", lambda s: s.session.lock("/file"), DoozerError, "not a directory (/file)"),
     ("an instance for discover", lambda s: s.db.discover("/services/www/a"), DoozerError, "is a file"),
     ("all services for discover", lambda s: s.db.discover("/services"), WARNING, "'/services/www'"),
-    ("all services for register", lambda s: s.register("/services", "api"), WARNING, "belongs to no service"),
+    ("all services for register", lambda s: s.register("/services", "api"), DoozerError, "belongs to no service"),
     ("a relative path for discover", lambda s: s.db.discover("services/www"), DoozerError, "'/services/www'"),
     ("a list for pick", lambda s: s.db.discover("www").pick([]), TypeError, "pick(*failed)"),
     ("a relative path for register", lambda s: s.register("services/api"), DoozerError, "'/services/api'"),
-    ("a slash in a server's name", lambda s: s.register(name="eu/a"), WARNING, "has a slash"),
+    ("a slash in a server's name", lambda s: s.register(name="eu/a"), DoozerError, "has a slash"),
     ("a relative path for get", lambda s: s.db.get("file"), DoozerError, "'/file'"),
     ("a relative path in a mirror", lambda s: s.db.mirror("/dir/**").get("sub/file"), DoozerError, "slash"),
-    ("a relative path in a check", lambda s: s.db.mirror("/dir/**", check=lambda view: view.get("file")), WARNING, "whole paths"),
+    ("a relative path in a check", lambda s: s.db.mirror("/dir/**", check=lambda view: view.get("file")), doozer.Rejected, "slash"),
     # Milliseconds for seconds
     ("ms for the client", lambda _: doozer.Client(URL, timeout=5000), WARNING, "for 5000 ms, write 5"),
     ("ms for send", lambda s: s.db.send([put("/sent", "")], True, 1500), WARNING, "write 1.5"),
@@ -149,7 +145,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("ms for discover", lambda s: s.db.discover("/services/www", wait=3000), WARNING, "write 3"),
     ("ms for drain", lambda s: s.drain(5000), WARNING, "write 5"),
     ("ms for a health check", lambda _: HealthCheck.tcp("a:1", interval=5000), WARNING, "write 5"),
-    ("-1 for no limit", lambda s: s.session.wait_lost(-1), WARNING, "pass None"),
+    ("-1 for no limit", lambda s: s.session.wait_lost(-1), ValueError, "pass None"),
     # Swapped arguments, and those of a sister call
     ("a value for a path", lambda s: s.db.set("on", "/flag"), DoozerError, "slash"),
     ("an address for a name", lambda s: s.register(name="10.0.0.1:80", value="a"), WARNING, "service, name and value"),
@@ -157,9 +153,9 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a number for a value", lambda s: s.db.set("/port", 80), TypeError, "a value is"),
     ("a dict for a value", lambda s: s.register(value={"host": "a"}), TypeError, "a value is"),
     ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "mismatch (/new)"),
-    ("a ttl for durable", lambda s: s.set_durably(60), WARNING, "durable is True or False"),
+    ("a ttl for durable", lambda s: s.db.set("/ttl", "", None, 60), TypeError, "durable is True or False"),
     ("a default for rev", lambda s: s.db.get("/new", "default"), DoozerError, "rev is"),
-    ("a timeout for local", lambda s: s.db.get("/file", None, 5), WARNING, "local is True or False"),
+    ("a timeout for local", lambda s: s.db.get("/file", None, 5), TypeError, "local is True or False"),
     ("a callback for watch", lambda s: s.db.watch("/dir/**", print), DoozerError, "rev is"),
     ("a check for save", lambda s: s.db.mirror("/dir/**", len), TypeError, "save is"),
     ("a label for lease", lambda s: s.db.session("worker"), DoozerError, "lease is"),
@@ -169,7 +165,8 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("ttl for a step", lambda _: put("/ttl", "", ttl=5), TypeError, "ttl"),
     ("None for the rev of a step", lambda s: s.db.commit(put("/new", "", None)), DoozerError, "no rev"),
     ("a revision for changes", lambda s: next(s.db.mirror("/file").changes(5)), TypeError, "since is a view"),
-    ("a file's value from a mirror", lambda s: s.db.mirror("/file").value, WARNING, "has no check"),
+    ("a file's value from a mirror", lambda s: s.db.mirror("/file").value, AttributeError, "has no check"),
+    ("a flag as a mirror's value", lambda s: s.db.mirror("/file", check=lambda _: True).value, TypeError, "returned a bool"),
     ("a list for steps", lambda s: s.db.commit([put("/a", ""), put("/b", "")]), DoozerError, "commit(*steps)"),
     ("a call for a step", lambda s: s.db.commit(s.db.delete("/new")), DoozerError, "step 1"),
     ("a step for a list", lambda s: s.db.send(put("/a", ""), True), DoozerError, "steps"),
@@ -181,17 +178,25 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a function for a health check", lambda s: s.register(check=bool), TypeError, "check is a HealthCheck"),
     ("a URL for a function", lambda _: HealthCheck("http://a/"), TypeError, "HealthCheck.http"),
     ("a port for an address", lambda _: HealthCheck.tcp(80), TypeError, "'localhost:5432'"),
-    ("an exit status from a health check", lambda s: s.register_with_results([0, 1, 1]), WARNING, "counts as healthy"),
-    ("a generator for a health check", lambda s: s.register_until(generator_check), WARNING, "counts as healthy"),
+    ("an exit status from a health check", lambda s: s.register_sick(0), WARNING, "returned int"),
+    ("a generator for a health check", lambda s: s.register_sick(generator_check(0)), WARNING, "returned generator"),
+    ("a failed command", lambda s: s.register_sick(subprocess.CompletedProcess([], 1)), WARNING, "status 1"),
+    ("a failed response", lambda s: s.register_sick(SimpleNamespace(ok=False, status_code=500)), WARNING, "status 500"),
+    ("a failed response without ok", lambda s: s.register_sick(SimpleNamespace(status=503)), WARNING, "status 503"),
     # Use after close
     ("a closed mirror", lambda s: closed(s.db.mirror("/file"))["/file"], DoozerError, "is closed"),
     ("a closed service", lambda s: closed(s.db.discover("/services/www")).active, DoozerError, "is closed"),
-    ("a closed watch", lambda s: enter(closed(s.db.watch("/file"))), WARNING, "is closed"),
+    ("a closed watch", lambda s: enter(closed(s.db.watch("/file"))), DoozerError, "is closed"),
+    ("a session of a closed client", lambda s: closed(s.db).session(), DoozerError, "client is closed"),
+    ("a mirror of a closed client", lambda s: closed(s.db).mirror(), DoozerError, "client is closed"),
+    ("a watch of a closed client", lambda s: closed(s.db).watch(), DoozerError, "client is closed"),
+    ("an election of a closed client", lambda s: closed(s.db).lead("/lock", print), DoozerError, "client is closed"),
+    ("a lost lock in with", lambda s: enter((s.session.lock("/lock"), s.session.close())[0]), doozer.SessionLost, "is lost"),
     ("a lock of a closed session", lambda s: closed(s.session).lock("/lock"), doozer.SessionLost, "has ended"),
     ("a file of a closed session", lambda s: closed(s.session).set("/own", ""), doozer.SessionLost, "has ended"),
-    ("a released lock in with", lambda s: enter(s.lock()), WARNING, "does not take it again"),
+    ("a released lock in with", lambda s: enter(s.lock()), DoozerError, "does not take it again"),
     ("a released lock in a step", lambda s: s.db.commit(s.lock().check), doozer.Mismatch, "mismatch"),
-    ("a closed registration in with", lambda s: enter(s.register()), WARNING, "does not list it again"),
+    ("a closed registration in with", lambda s: enter(s.register()), DoozerError, "does not list it again"),
 ]
 
 
@@ -210,7 +215,7 @@ def use_rightly(s: Scene) -> None:
     assert s.db.leader("/future") is None
     s.register(name="10.0.0.1:80", value="10.0.0.1:80")
     s.register("/workers", "eu/a", "any text")
-    for result in None, True, "ok", 0, b"":
+    for result in None, True, subprocess.CompletedProcess([], 0), SimpleNamespace(ok=True), SimpleNamespace(status_code=204):
         s.register_until(lambda _, result=result: result)
 
 

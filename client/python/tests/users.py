@@ -1,11 +1,13 @@
 """Mirror files as a user whose rights change. The first argument is the address of a node, which the command doozer administers."""
 
+import logging
 import os
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import Callable
 
 from stalls import ignore_stalls
 
@@ -14,6 +16,57 @@ import doozer
 
 def administer(*words: str) -> str:
     return subprocess.run(["doozer", "-t", "60", *words], check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def until(is_met: Callable[[], object]) -> None:
+    end = time.monotonic() + 60
+    while not is_met():
+        assert time.monotonic() < end, "the condition is not met"
+        time.sleep(0.01)
+
+
+def denial_of(call: Callable[[], object]) -> str:
+    """Return the text of the denial that a call raises, or "" if it succeeds."""
+    try:
+        call()
+    except doozer.Denied as why:
+        return str(why)
+    return ""
+
+
+def check_healing(folder: str) -> None:
+    """A mirror, a discovery and a background registration outlive a wrong rule, and a client file that comes after the old secret is gone."""
+    admin = doozer.Client(sys.argv[1], secret=os.environ["DOOZER_RWSECRET"], timeout=60)
+    admin.set("/app/title", "one")
+    file, copy = folder + "/app.client", folder + "/app.copy"
+    administer("user", "add", "app", "read", "/app/**", "read", "/services/**", "write", "/other/**", "-urls", sys.argv[1], "-save", file)
+
+    with admin, doozer.Client.from_file(file, timeout=60) as db:
+        mirror = db.mirror("/app/**", save=copy, check=lambda view: view["/app/title"].text)
+        service, server = db.discover("/services/app"), db.register("/services/app", "a", "a:1", background=True)
+        until(lambda: isinstance(server.problem, doozer.Denied))
+        said = str(server.problem)
+        assert "the user app" in said and "/services/app/a" in said and server.state == "in doubt", said
+        assert "/app/title" in denial_of(lambda: db.commit(doozer.put("/app/title", "")))
+
+        for glob in "/app/**", "/services/**":
+            administer("user", "rule", "app", "none", glob)
+        until(lambda: denial_of(lambda: mirror.get("/app/title")) and denial_of(lambda: service.active))
+        assert mirror.value == "one" and not os.path.exists(copy)
+        admin.set("/app/title", "two")
+        administer("user", "rule", "app", "read", "/app/**")
+        administer("user", "rule", "app", "write", "/services/**")
+        until(lambda: mirror.value == "two" and service.problem is None and service.active and os.path.exists(copy))
+
+        administer("user", "secret", "app", "-urls", sys.argv[1], "-save", file + ".new")
+        administer("user", "secret", "app", "remove", "-f")
+        until(lambda: all(isinstance(one.problem, doozer.Denied) for one in (mirror, service, server)))
+        admin.set("/app/title", "three")
+        admin.delete("/services/app/a")
+        assert mirror["/app/title"].text == "two" and service.active
+        os.replace(file + ".new", file)
+        until(lambda: mirror.value == "three" and admin.list("/services/app") and os.path.exists(copy))
+        until(lambda: not (mirror.problem or service.problem or server.problem) and service.active)
 
 
 def main(folder: str) -> None:
@@ -32,15 +85,12 @@ def main(folder: str) -> None:
         admin.set("/shop/title", "two")
         assert [change.new.text for change in next(changes)] == ["two"]
 
-        end = time.monotonic() + 60
-        while not os.path.exists(copy):  # new rights have deleted it
-            assert time.monotonic() < end, "the copy is not written again"
-            time.sleep(0.01)
+        until(lambda: os.path.exists(copy))  # new rights have deleted it
         administer("user", "remove", "web")
-        try:
-            raise AssertionError(f"a removed user gets {next(changes)}")
-        except doozer.Denied:
-            assert os.listdir(folder) == []
+        until(lambda: isinstance(mirror.problem, doozer.Denied) and mirror.problem.status == 401)
+        assert os.listdir(folder) == [] and mirror["/shop/title"].text == "two"
+        said = str(mirror.problem)
+        assert "the user web" in said and "/shop/**" in said and "secret of the cluster" not in said, said
 
     for mark in ("", "OTHER"):  # a refusal deletes only a copy of this cluster
         Path(copy).write_text(text.replace('"cluster":"', '"cluster":"' + mark))
@@ -51,6 +101,8 @@ def main(folder: str) -> None:
 
 
 ignore_stalls()
-with tempfile.TemporaryDirectory() as temporary:
-    main(temporary)
+logging.getLogger("doozer").setLevel(logging.ERROR)
+for check in main, check_healing:
+    with tempfile.TemporaryDirectory() as temporary:
+        check(temporary)
 print("all is well")

@@ -42,7 +42,7 @@ class _Closing:
         raise NotImplementedError
 
     def _note_entered(self) -> None:
-        """Warn if async with enters an object that is already closed. Objects whose calls then fail anyway do not override this."""
+        """Raise an error if async with enters an object that is already closed. Objects whose calls then fail anyway do not override this."""
 
     async def __aenter__(self: _C) -> _C:  # noqa: PYI019 typing.Self needs Python 3.11
         self._note_entered()
@@ -125,6 +125,7 @@ class AsyncClient(RegisteringClient, _Closing):
 
     async def _open(self, begin: Callable[[], Work[_C]]) -> _C:
         """Run begin in a task that AsyncClient.close can cancel, and return the object that it has opened."""
+        self._check_open()
         opened = await self._tasks.open(begin(), lambda result: result.close())
         if opened is None:
             raise DoozerError("the client was closed during this call")
@@ -186,10 +187,12 @@ class AsyncClient(RegisteringClient, _Closing):
 
         Without rev, the watch begins when it is first awaited, entered with async with, or iterated.
         """
+        self._check_open()
         return self._track(AsyncWatch(self, glob, rev))
 
     def follow(self, glob: str = "/**") -> AsyncFollower:
         """Return an async iterator that yields each file that matches glob as a Change, and then each later change. See Client.follow."""
+        self._check_open()
         return self._track(AsyncFollower(self, glob))
 
     @overload
@@ -254,6 +257,7 @@ class AsyncClient(RegisteringClient, _Closing):
         """
         if not callable(work):
             raise TypeError(f"work is an async function that takes the leadership, not {type(work).__name__}")
+        self._check_open()
         candidate = _Candidate(self, path, value, lease, work)
         self._candidates.add(candidate)
         await candidate.run()
@@ -269,8 +273,9 @@ class AsyncClient(RegisteringClient, _Closing):
     async def close(self) -> None:
         """Close the watches, loops over leaders, calls of lead, mirrors, sessions, registrations and idle connections of this client.
 
-        This includes those that are still being opened. The client stays usable.
+        This includes those that are still being opened. It is final: see Client.close.
         """
+        self._is_closed = True
 
         async def close_all(caller: object) -> None:
             self._end_observers()
@@ -455,7 +460,7 @@ class AsyncCheckedMirror(AsyncMirror, Generic[_V_co]):
     @property
     def value(self) -> _V_co:
         """The value that the check function has returned for the current files."""
-        value: _V_co = self.view.value
+        value: _V_co = super().value
         return value
 
 
@@ -540,19 +545,19 @@ class AsyncSession(BaseSession, _Closing):
         """
 
         async def take() -> AsyncLock:
-            return AsyncLock(self, path, await self._lock(path, timeout))
+            return AsyncLock(self, path, *await self._lock(path, timeout))
 
         return Opening(take(), "AsyncSession.lock")
 
     def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Opening[AsyncLock]:
-        """Take a lock that up to holders sessions can hold at the same time. It otherwise works as lock does.
+        """Take a lock that up to holders callers can hold at the same time. It otherwise works as lock does.
 
-        Each holder gets its own token, and a session can hold the lock only once. If other sessions use the lock with a different number of
-        holders, the call raises a DoozerError with the reason HOLDERS_DIFFER.
+        Each holder gets its own token, also the tasks of one session. If other sessions use the lock with a different number of holders,
+        the call raises a DoozerError with the reason HOLDERS_DIFFER.
         """
 
         async def take() -> AsyncLock:
-            return AsyncLock(self, path, await self._lock(path, timeout, holders))
+            return AsyncLock(self, path, *await self._lock(path, timeout, holders))
 
         return Opening(take(), "AsyncSession.semaphore")
 

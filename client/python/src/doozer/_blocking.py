@@ -61,7 +61,6 @@ class Client(RegisteringClient):
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
         # The objects that close has to close. Weak references suffice, because the thread of a running object keeps it alive.
         self.__opened: WeakBag[_Candidate | _Changes | Mirror | Session | Registration] = WeakBag()
-        self.__closings = 0  # counts the calls of close, so that __open notices a concurrent one
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
@@ -85,9 +84,10 @@ class Client(RegisteringClient):
 
     def __open(self, begin: Callable[[], _C]) -> _C:
         """Call begin, and track the object that it opens for Client.close. Fail if another thread closes the client meanwhile."""
-        closings, opened = self.__closings, begin()
+        self._check_open()
+        opened = begin()
         self.__opened.add(opened)
-        if closings != self.__closings:
+        if self._is_closed:
             opened.close()
             self._nodes.close_idle()
             raise DoozerError("the client was closed during this call")
@@ -176,11 +176,12 @@ class Client(RegisteringClient):
 
         save is the path of a local file in which the mirror keeps a private copy. If no node answers within wait seconds, the mirror starts
         from that copy, and becomes live when a node answers. Until then, its attributes problem and age show that the files may be stale.
-        wait defaults to 3, or to the client's timeout if that is shorter.
+        wait defaults to 3, or to the client's timeout if that is shorter. It counts from when the client first failed to reach the cluster,
+        so the waits of several mirrors overlap.
 
         check is a function that gets each state of the files as a View. It returns the mirror's value, such as parsed settings, or rejects
         the state by raising an exception or returning False. The mirror shows and saves only states that pass. If neither the first state
-        nor the saved copy passes, the call raises Rejected.
+        nor the saved copy passes, the call raises Rejected. True accepts a state, and is no value.
         """
         return self.__open(lambda: (Mirror if check is None else CheckedMirror)(self, glob, save, wait, check))
 
@@ -208,7 +209,7 @@ class Client(RegisteringClient):
         """Register a server: keep value, such as an address, in the file <service>/<name> until the registration is closed.
 
         With a health check, the file exists only while the service is healthy. With background, the call returns at once, even while the
-        cluster is down. If a node later refuses the registration, its state becomes "ended", and its attribute problem has the error.
+        cluster is down. The registration keeps trying through outages and refusals, and its attribute problem has the latest error.
         """
         return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
@@ -250,10 +251,10 @@ class Client(RegisteringClient):
     def close(self) -> None:
         """Close the watches, loops over leaders, calls of lead, mirrors, sessions, registrations and idle connections of this client.
 
-        The client stays usable. A call that is opening such an object in another thread fails. In a forked process, this does not affect
-        the parent's objects.
+        This is final: each call that opens such an object fails from now on, also one that is under way in another thread. Single reads and
+        writes still work. In a forked process, this does not affect the parent's objects.
         """
-        self.__closings += 1
+        self._is_closed = True
         self._end_observers()
         # The callbacks run in reverse, so registrations close first. An open registration would replace a closed session.
         with shared_deadline(), contextlib.ExitStack() as stack:
@@ -376,9 +377,9 @@ class Mirror(BaseMirror):
     A thread follows the changes, and moves to another node when one fails. The mirror reads all files again if the nodes no longer have all
     changes, the user's rights have changed, or another cluster has replaced this one. The differences then appear as changes.
 
-    During an outage the mirror keeps the latest files, and its attribute problem says why they may be stale. After close, or after an error
-    that a retry would not fix, each read raises that error. A forked process inherits the files, and begins to follow their changes with
-    its first read.
+    The mirror retries every error until it is closed. During an outage, or while its login is refused, it keeps the latest files, and its
+    attribute problem says why they may be stale. While a rule forbids the files, reads of files raise Denied, and loops over changes wait.
+    After close, each read raises an error. A forked process inherits the files, and begins to follow their changes with its first read.
     """
 
     def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> None:
@@ -437,7 +438,7 @@ class CheckedMirror(Mirror, Generic[_V_co]):
     @property
     def value(self) -> _V_co:
         """The value that the check function has returned for the current files."""
-        value: _V_co = self.view.value
+        value: _V_co = super().value
         return value
 
 
@@ -509,15 +510,15 @@ class Session(BaseSession):
 
         Locks are not re-entrant: a session that locks the same path twice waits for itself, even from another thread.
         """
-        return Lock(self, path, run_blocking(self._lock(path, timeout)))
+        return Lock(self, path, *run_blocking(self._lock(path, timeout)))
 
     def semaphore(self, path: str, holders: int, timeout: float | None = None) -> Lock:
-        """Take a lock that up to holders sessions can hold at the same time. It otherwise works as lock does.
+        """Take a lock that up to holders callers can hold at the same time. It otherwise works as lock does.
 
-        Each holder gets its own token, and a session can hold the lock only once. If other sessions use the lock with a different number of
-        holders, the call raises a DoozerError with the reason HOLDERS_DIFFER.
+        Each holder gets its own token, also the threads of one session. If other sessions use the lock with a different number of holders,
+        the call raises a DoozerError with the reason HOLDERS_DIFFER.
         """
-        return Lock(self, path, run_blocking(self._lock(path, timeout, holders)))
+        return Lock(self, path, *run_blocking(self._lock(path, timeout, holders)))
 
     def campaign(self, path: str, value: Value, timeout: float | None = None) -> Lock:
         """Join the election at path, and wait until this session is the leader. Other clients can then read value, such as an address."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from contextvars import ContextVar
@@ -29,8 +30,8 @@ def is_interruption(why: BaseException | None) -> bool:
 
 
 def is_interrupted() -> bool:
-    """Return whether the caller is handling an interruption, as at the end of a with statement or in a finally clause."""
-    return is_interruption(sys.exc_info()[1])
+    """Return whether the caller is handling an interruption, as at the end of a with statement, or the program exits, as in atexit."""
+    return is_interruption(sys.exc_info()[1]) or not threading.main_thread().is_alive()
 
 
 def out_of_time(grace: float) -> Unavailable:
@@ -51,7 +52,7 @@ class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
 
 
 class GraceTimer:
-    """Decides how long each release of a client may take after an interruption.
+    """Decides how long each release of a client may take.
 
     Nested with statements release one thing after the other. If no node answers, their waits must not add up.
     """
@@ -95,7 +96,7 @@ async def release_in_thread(send: Send, timeout: float, grace: float, timer: Gra
 
     An interruption aborts the request. So send the request again, and raise the interruption afterwards.
     """
-    deadline, end = _shared_deadline.get() or _Deadline(), time.monotonic() + timeout
+    deadline, end = _shared_deadline.get() or _Deadline(), time.monotonic() + timer.limit(timeout)
     interruption: BaseException | None = None
     limit = timer.limit(grace)
     try:
@@ -108,8 +109,7 @@ async def release_in_thread(send: Send, timeout: float, grace: float, timer: Gra
             try:
                 await send(left)
             except OUTAGES:
-                if deadline.at < inf:
-                    timer.note_expired(limit, grace)
+                timer.note_expired(limit, grace)
                 raise
             except BaseException as why:
                 if not is_interruption(why):

@@ -19,7 +19,7 @@ from ._request import Answer, Query, check_path, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
-from ._slips import check_steps, note_flag, note_milliseconds
+from ._slips import check_flag, check_steps, note_milliseconds
 from ._transaction import Step as Step
 from ._transaction import commit, without_step
 from ._values import ANY, Value, check_glob, check_rev, condition, decode, encode, glob_below, lifetime_text, value_in
@@ -140,9 +140,16 @@ class BaseClient:
         self._sharing: Sharing = Sharing(self._nodes, runtime, timeout)
         self._budget: Budget = Budget()
         self.__observers: WeakBag[Attempts] = WeakBag()
+        self._is_closed: bool = False
+
+    def _check_open(self) -> None:
+        """Raise an error after close. Otherwise a queued thread or task could open something that outlives the client."""
+        if self._is_closed:
+            raise DoozerError("the client is closed")
 
     def _begin_observer(self) -> Attempts:
         """Return the attempts of a new loop over leaders."""
+        self._check_open()
         attempts = Attempts(self._runtime)
         self.__observers.add(attempts)
         return attempts
@@ -163,7 +170,7 @@ class BaseClient:
         return answer, rev
 
     async def _get(self, path: str, rev: int | None = None, local: bool = False) -> File:
-        note_flag("local", local)
+        check_flag("local", local)
         answer, found = await self._read_file(path, {"rev": rev, "local": 1 if local else None})
         return File(path, answer.body, found)
 
@@ -189,7 +196,7 @@ class BaseClient:
                 return entries
 
     async def _set(self, path: str, value: Value, rev: int | None, durable: bool, ttl: float | None) -> int:
-        note_flag("durable", durable)
+        check_flag("durable", durable)
         query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
         if rev is not None and _compares(rev):
             steps = [put(path, value, rev)]

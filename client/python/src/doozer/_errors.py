@@ -57,6 +57,11 @@ class Denied(DoozerError):
     """The secret is missing or wrong, or does not allow this."""
 
     cluster = ""  # that has refused the secret, by its id before any recovery; empty if unknown
+    user = ""  # the name in the refused secret; empty if that is not known to be the secret of a user
+    _ends_watch = False  # true for the last event of a watch, which does not tell a removed secret from a rule
+
+    def __str__(self) -> str:
+        return f"the user {self.user}: {super().__str__()}" if self.user else super().__str__()
 
 
 class NoInstance(DoozerError):

@@ -7,6 +7,7 @@ import inspect
 import logging
 import ssl
 import string
+import subprocess
 import time
 from typing import Callable
 from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
@@ -14,7 +15,7 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
 from ._secret import SecretText
-from ._slips import note_health_result, note_milliseconds
+from ._slips import note_milliseconds
 from ._threads import Threads, run_blocking
 
 log = logging.getLogger(__package__)
@@ -39,9 +40,11 @@ class _Probe:
 class HealthCheck:
     """Finds out whether a registered service works.
 
-    run is called with the number of seconds that it may take. If the service does not work, it returns False, or raises an exception
-    whose text becomes the reason. The service is checked interval seconds after the end of the check before. A healthy service becomes
-    unhealthy after so many failures in a row.
+    run is called with the number of seconds that it may take. The service works if run returns True, None, a successful HTTP response, or
+    a subprocess.CompletedProcess with status 0. Any other result is a failure, and so is an exception, whose text becomes the reason.
+
+    The service is checked interval seconds after the end of the check before. A healthy service becomes unhealthy after so many failures in
+    a row.
 
     With AsyncClient, run can be an async function, which is cancelled when its time is over. Other functions run in a thread.
     """
@@ -153,7 +156,6 @@ class Monitor:
         self._closed = Flag(runtime)
         self._late: Job | None = None  # a check that did not end in time
         self._blocks = False  # that check is in a function which cannot be cancelled
-        self._truths: set[bool] = set()  # the truth values of the results so far, for note_health_result
         try:
             self._job = runtime.spawn(self._run(), "doozer-health")
         except BaseException:
@@ -213,9 +215,21 @@ class Monitor:
                 self._blocks = False
         if inspect.isawaitable(result):  # also from a lambda around an async function
             result = await result
-        if result is False:
-            raise RuntimeError("the check returned false")
-        note_health_result(self._path, result, self._truths)
+        if (why := _failure_in(result)) is not None:
+            raise RuntimeError(why)
+
+
+def _failure_in(result: object) -> str | None:
+    """Return why the result of a check does not show that the service works, or None if it does."""
+    if result is None or isinstance(result, bool):
+        return "the check returned false" if result is False else None
+    if isinstance(result, subprocess.CompletedProcess):
+        return f"the command of the check exited with status {result.returncode}" if result.returncode else None
+    status = getattr(result, "status_code", None) or getattr(result, "status", None)
+    is_ok = getattr(result, "ok", 200 <= status < 300 if isinstance(status, int) else None)
+    if isinstance(is_ok, bool):
+        return None if is_ok else f"the check got a failed response{f', with status {status}' if isinstance(status, int) else ''}"
+    return f"the check returned {type(result).__name__}: it has to return a bool, None, an HTTP response or a completed process"
 
 
 def _cut_at_secret(text: str, secrets: list[str]) -> str:

@@ -13,12 +13,12 @@ from typing import Any, Callable, Literal, NamedTuple, TypeVar, Union, overload
 
 from ._attempts import Backoff
 from ._client import BaseClient, File
-from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable, error_of
+from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable
 from ._forks import stop_inherited_job
 from ._request import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
-from ._slips import GlobGuard, note_milliseconds, warn_once
+from ._slips import GlobGuard, note_milliseconds
 from ._stream import Change
 from ._values import check_glob, check_rev, wait_limit
 from ._watch import BaseWatch
@@ -27,7 +27,7 @@ log = logging.getLogger(__package__)
 
 PAUSE = 0.1  # seconds between two attempts to read the files while the caller waits
 SAVED_WAIT = 3.0  # seconds without an answer after which a mirror starts with its saved copy, by default
-FORK_WAIT = 0.25  # seconds that the first read waits for a node in a process that was forked during an outage
+LEAST_WAIT = 0.25  # seconds that a mirror waits for a node during a known outage: at its start, or at the first read after a fork
 
 _T = TypeVar("_T")
 
@@ -94,13 +94,19 @@ class View(Mapping[str, "File"]):
         self._cluster = cluster  # known only to a mirror with a saved copy
         self._paths: list[str] | None = None  # in the order of a walk; None: not sorted yet
         self.rev = rev
-        self.value: Any = None  # the result of the mirror's check
+        self._value: Any = None
+
+    @property
+    def value(self) -> Any:
+        """The result of the mirror's check. A bool is no value: False rejects a state, so the value could never become False."""
+        if self._value is True:
+            raise TypeError("the check has returned a bool, which only accepts or rejects the files: return a flag as in {'on': flag}")
+        return self._value
 
     def __getitem__(self, path: str) -> File:
         file = self._files.get(path)
         if file is None:
-            if not (isinstance(path, str) and path.startswith("/")):
-                warn_once("a view has its files by their whole paths, which begin with a slash")
+            check_path(path)
             raise KeyError(path)
         return file
 
@@ -123,8 +129,6 @@ class BaseMirror:
     """
 
     def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None, check: Check | None = None) -> None:
-        if glob == "":  # such as a variable that is not set, which a node would take for all files
-            raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
         check_glob(glob)
         if wait is not None and not (isinstance(wait, numbers.Real) and wait > 0):
             raise ValueError("wait is a number of seconds above 0")
@@ -140,6 +144,7 @@ class BaseMirror:
         self._process = os.getpid()
         self._confirmed = 0.0  # the time of day when a node last confirmed that the files were current; 0: there are none yet
         self._end: DoozerError | None = None  # why the mirror has ended
+        self._forbidden: Denied | None = None  # set while a rule forbids the files, so that reads must not show them
         self._closed = False
         self._latest = View(_Files({}), 0)  # the latest state from a node
         self._view = self._latest  # the latest state that has passed the check
@@ -189,7 +194,7 @@ class BaseMirror:
         outage = self._outage or (self._watch.problem if self._watch is not None else None)
         self._reset()
         self._outage = outage or Unavailable("the files are those of the parent process, and no node has confirmed them yet")
-        self._catch_up_by = time.monotonic() + (self._saved_wait if outage is None else FORK_WAIT)
+        self._catch_up_by = time.monotonic() + (self._saved_wait if outage is None else LEAST_WAIT)
         self._job = self._client._runtime.spawn(self._run_in_child(), "doozer-mirror")
         self._process = os.getpid()
 
@@ -212,8 +217,9 @@ class BaseMirror:
         """Read all files and begin the watch, or else take the saved copy. Without a usable one, the nodes get the client's whole timeout."""
         if self._saver is None:
             return await self._load_in_time(self._client.timeout)
+        wait = min(self._saved_wait, max(LEAST_WAIT, self._saved_wait - self._client._nodes.outage_time(self._client.timeout)))
         try:
-            return await self._load_in_time(self._saved_wait)
+            return await self._load_in_time(wait)
         except OUTAGES as outage:
             why: DoozerError = outage
         try:
@@ -221,9 +227,9 @@ class BaseMirror:
         except (OSError, ValueError) as error:
             unusable = error
 
-        if self._saved_wait < self._client.timeout:
+        if wait < self._client.timeout:
             try:
-                return await self._load_in_time(self._client.timeout - self._saved_wait)
+                return await self._load_in_time(self._client.timeout - wait)
             except OUTAGES as outage:
                 why = outage
         raise _outage_with(f"{why.detail}; the saved copy cannot be used: {unusable}", why) from why
@@ -303,26 +309,15 @@ class BaseMirror:
         return watch
 
     async def _run(self) -> None:
-        """Follow the files until another attempt would not help."""
+        """Follow the files until the mirror is closed."""
         try:
             while self._end is None:
                 try:
                     await self._follow()
-                except (TooLate, *OUTAGES) as why:
-                    self._is_late |= isinstance(why, TooLate)
-                    if why.reason == "RIGHTS_CHANGED":
-                        self._has_other_rights = True
-                        if self._parse is None:  # with a check, no new copy may follow
-                            self._withdraw_copy()
-                    self._outage, self._watch = why, None
+                except DoozerError as why:
+                    await self._note_problem(why)
                     with self._changed:  # at random, since all mirrors of a node or a user get here together
                         await self._changed.until(lambda: self._end, self._backoff.next_pause())
-        except DoozerError as why:
-            try:
-                if isinstance(why, Denied) and self._saver is not None:
-                    await self._saver.discard(why.cluster)
-            finally:
-                self._finish(why)
         except BaseException as why:
             self._finish(DoozerError(f"the mirror of {self._glob} has failed: {why!r}"))
             raise
@@ -331,6 +326,26 @@ class BaseMirror:
                 self._watch._drop()
             if self._saver is not None:
                 await self._saver.close()
+
+    async def _note_problem(self, why: DoozerError) -> None:
+        """Record why the mirror is not live, and hide or delete what the user may no longer read."""
+        is_refusal = not isinstance(why, (TooLate, *OUTAGES))
+        if self._watch is not None:
+            self._watch._drop()
+        if why.reason == "RIGHTS_CHANGED":
+            self._has_other_rights = True
+            if self._parse is None:  # with a check, no new copy may follow
+                self._withdraw_copy()
+        if is_refusal and type(why) is not type(self._outage) and self._end is None:
+            log.warning("the mirror of %s is not live, and keeps trying: %s", self._glob, why)
+            if isinstance(why, Denied) and self._saver is not None:
+                await self._saver.discard(why.cluster)
+        with self._changed:
+            self._outage, self._watch = why, None
+            self._is_late |= not isinstance(why, OUTAGES)
+            if isinstance(why, Denied) and _is_by_rule(why):
+                self._forbidden = why
+                self._changed.notify_all()
 
     async def _follow(self) -> None:
         """Apply transactions when they are complete."""
@@ -370,7 +385,7 @@ class BaseMirror:
             log.warning("the mirror of %s keeps its files: %s", self._glob, rejected.detail)
         with self._changed:
             self._latest, self._is_late, self._outage, self._rejected = view, False, outage, rejected
-            self._has_other_rights = False
+            self._has_other_rights, self._forbidden = False, None
             self._changed.notify_all()
             if rejected is None:
                 self._show(view, paths, confirmed)
@@ -410,14 +425,18 @@ class BaseMirror:
         """All files, as they were at the latest revision that has passed the check."""
         self._check()
         with self._changed:
+            if self._forbidden is not None:
+                raise self._forbidden.with_traceback(None)
             return self._view
 
     @property
     def value(self) -> Any:
-        """The result of the check for the present view, or None without a check."""
+        """The result of the check for the latest state that has passed it. It stays while a rule forbids the files."""
         if self._parse is None:
-            warn_once(f"the mirror of {self._glob} has no check, so its value is None: the value of a file is mirror[path].value")
-        return self.view.value
+            raise AttributeError(f"the mirror of {self._glob} has no check, so it has no value: the value of a file is mirror[path].value")
+        self._check()
+        with self._changed:
+            return self._view.value
 
     @property
     def rejected(self) -> Rejected | None:
@@ -431,7 +450,7 @@ class BaseMirror:
         """Why the files may be old, or why the mirror has ended. None while it shows the state of the cluster."""
         rejected = self.rejected
         watch, outage = self._watch, self._outage
-        if outage is not None and self._is_saved:
+        if isinstance(outage, OUTAGES) and self._is_saved:
             age = max(0.0, time.time() - self._confirmed)
             outage = _outage_with(f"the files are a saved copy that is {age:.0f} s old: {outage.detail}", outage)
         return self._end or outage or (watch.problem if watch is not None else None) or rejected
@@ -448,11 +467,11 @@ class BaseMirror:
     def get(self, path: str, default: _T) -> File | _T: ...
 
     def get(self, path: str, default: object = None) -> object:
-        """Return the latest state of a file, or default if there is no such file."""
+        """Return the latest state of a file, or default if there is no such file. A path outside the mirror's glob is an error."""
         check_path(path)
         file = self.view._files.get(path)
         if file is None:
-            self._guard.note_missing(path)
+            self._guard.check_path(path)
         return default if file is None else file
 
     def keys(self) -> KeysView[str]:
@@ -468,13 +487,10 @@ class BaseMirror:
         return self.view.items()
 
     def __getitem__(self, path: str) -> File:
-        file = self.get(path)
-        if file is None:
-            raise KeyError(path)
-        return file
+        return self.view[path]
 
     def __contains__(self, path: str) -> bool:
-        return self.get(path) is not None
+        return path in self.view
 
     def __iter__(self) -> Iterator[str]:
         return iter(self.view)
@@ -505,8 +521,8 @@ class BaseMirror:
             if self._end is None:
                 self._check_process()  # the body of the loop may have forked
             with self._changed:
-                await self._until(lambda: loop.known, None)
-                found = loop.take(self._view._files)
+                await self._until(lambda: loop.known and not self._forbidden, None)
+                found = [] if self._forbidden else loop.take(self._view._files)
             if found or self._closed:
                 return found
             if self._end is not None:
@@ -518,7 +534,7 @@ class BaseMirror:
         self._check()
         process = os.getpid()
         with self._changed:
-            if not await self._until(lambda: max(self._view.rev, self._latest.rev) >= rev, limit):
+            if not await self._until(lambda: max(self._view.rev, self._latest.rev) >= rev or self._forbidden, limit):
                 raise Unavailable(f"the mirror of {self._glob} is at revision {self._view.rev}, not yet at {rev}")
             if self._end is None and self._rejected is not None and self._view.rev < rev:
                 raise self._rejected.with_traceback(None)
@@ -567,16 +583,21 @@ def _view_of(files: Iterable[File], rev: int, cluster: str) -> View:
 def _run_check(check: Check | None, view: View) -> Rejected | None:
     """Set the value of a view, or return why it does not pass."""
     try:
-        view.value = None if check is None else check(view)
-        if view.value is False:
+        view._value = None if check is None else check(view)
+        if view._value is False:
             raise ValueError("the check has returned False")
-        if check is not None and inspect.isawaitable(view.value):
+        if check is not None and inspect.isawaitable(view._value):
             raise TypeError("the check must not be async")
     except (Exception, SystemExit) as why:  # parsers of settings often call sys.exit
         rejected = Rejected(f"the files of revision {view.rev} did not pass the check: {type(why).__name__}: {why}")
         rejected.rev, rejected.__cause__ = view.rev, why
         return rejected
     return None
+
+
+def _is_by_rule(why: Denied) -> bool:
+    """Return whether a denial shows that a rule forbids the files. A refused secret, host or certificate says nothing about them."""
+    return why.status == 403 and not why._ends_watch and (why.reason == "PERMISSION_DENIED" or "permission denied" in why.detail)
 
 
 def _outage_with(detail: str, cause: DoozerError) -> Unavailable:

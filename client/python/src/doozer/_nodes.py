@@ -29,12 +29,12 @@ from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Lane, Pool
 from ._race import Race
-from ._request import STAMP_PATH, Answer, Query, Request, error_in, target_of
+from ._request import STAMP_PATH, Answer, Query, Request, error_in, name_user, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
 from ._slips import check_tls
 from ._stamps import MAX_FAILURES, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
-from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
+from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -69,7 +69,7 @@ class Nodes:
         if not urls:
             raise ValueError("there is no address of a node")
         has_https = any(url.strip().lower().startswith("https:") for url in urls)
-        check_tls(tls, has_https)
+        check_tls(tls, urls)
         if tls is None and has_https:
             tls = ssl.create_default_context()  # this takes long
         self._nodes: list[Node] = [_node(url, tls) for url in urls]  # only grows, since requests have indexes; choice has those in use
@@ -93,6 +93,18 @@ class Nodes:
         self.choice.vacate = lambda index: self._pool_of(index).clear()
         self.crowd = self.choice.crowd
         self.served_at = -inf  # when a request last had a result
+        self._outage = -inf, -inf  # the start of the first request that no node has served since, and the latest such failure
+
+    def outage_time(self, memory: float) -> float:
+        """Return for how many seconds the client has failed to reach the cluster, or 0 if it has not failed in the last memory seconds."""
+        (since, failed_at), now = self._outage, time.monotonic()
+        return now - since if self.served_at < since and now - failed_at < memory else 0.0
+
+    def _note_failed_round(self, request: Request, attempts: Attempts, begun: float) -> None:
+        """Record that no node has served a request. The silence of a long poll is no sign of an outage."""
+        if not request.waits and not attempts.abandoned.is_set and attempts.is_needed():
+            since = self._outage[0] if self.outage_time(LONGEST_ATTEMPT) else begun
+            self._outage = since, time.monotonic()
 
     @property
     def round_time(self) -> float:
@@ -457,11 +469,12 @@ class Nodes:
             self._prefetch_names()
         content, order = self._content, self.choice.order()
         count = failover.count = len(order)
-        backoff, rounds, turn = attempts.backoff, 0, -1
+        backoff, rounds, turn, begun = attempts.backoff, 0, -1, time.monotonic()
         while True:
             turn += 1
             if turn == count:
                 rounds, turn = rounds + 1, 0
+                self._note_failed_round(request, attempts, begun)
             if not attempts.is_needed():
                 break
             if request.is_stream and attempts.in_background:
@@ -500,6 +513,7 @@ class Nodes:
             failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
             if request.poll_time and request.can_be_hedged:
                 request = request.as_hedge()  # otherwise the next silent node would look like a long poll
+        self._note_failed_round(request, attempts, begun)
         raise failover.error_after(rounds)
 
     async def _yield_to_renewals(self, attempts: Attempts, end: float) -> None:
@@ -687,6 +701,7 @@ class Nodes:
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
                 error._path = request.path_of(error)
+                name_user(error, request.secret)
                 is_free = answer.frees_connection()
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
                 if request.has_id and error.reason == "STALE_STAMP":

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate
+from ._errors import Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
 from ._health import HealthCheck, Monitor
 from ._instance import SERVICES, directory_of, has_port, why_left_out
 from ._leftovers import note_holder
@@ -44,9 +44,9 @@ def service_path(service: str, name: str) -> str:
     if not isinstance(name, str):
         raise TypeError(f"the name of a server is str, not {type(name).__name__}")
     if service.rstrip("/") + "/" == SERVICES and "/" not in name:
-        warn_once(f"{SERVICES}{name} belongs to no service, so no caller finds it: register in a directory such as {SERVICES}www")
-    elif service.startswith(SERVICES) and service != SERVICES and "/" in name:
-        warn_once(f"the name {name!r} has a slash, so it is no instance of {service}")
+        raise error_of(400, "BAD_PATH", f"{SERVICES}{name} belongs to no service: register in a directory such as {SERVICES}www")
+    if service.startswith(SERVICES) and service != SERVICES and "/" in name:
+        raise error_of(400, "BAD_PATH", f"the name {name!r} has a slash, so it is no instance of {service}")
     return service.rstrip("/") + "/" + name
 
 
@@ -94,14 +94,18 @@ class BaseRegistration:
 
     @property
     def state(self) -> SessionState:
-        """The state of the registration's session.
+        """Whether the registration is "alive", "in doubt" or "ended". An ended registration never lists the server again.
 
-        It is "in doubt" until the first write, and during an outage. The registration does not delete its file meanwhile, but the
-        cluster does if the session expires.
+        It is "in doubt" until the first write, and while its session is not alive, as during an outage. The registration does not delete
+        its file meanwhile, but the cluster does if the session expires.
         """
         if self._closed.is_set:
             return "ended"
-        return self._session.state if self._session is not None and self._rev else "in doubt"
+        return "alive" if self._session is not None and self._rev and self._session.alive else "in doubt"
+
+    @property
+    def _lacks_session(self) -> bool:
+        return self._session is None or self._session.state == "ended"
 
     async def _begin(self, health: HealthCheck | None, background: bool) -> None:
         """Check the arguments, and start the job that keeps the file. Unless background is true, write the file first."""
@@ -128,7 +132,7 @@ class BaseRegistration:
 
     def _note_entered(self) -> None:
         if self._closed.is_set and not self.replaced and self.problem is None:
-            warn_once(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
+            raise DoozerError(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
 
     def _wanted(self) -> tuple[str, bytes]:
         """Return the path and the content of the file that should exist: the server's own file, or the reason why it is not listed."""
@@ -228,7 +232,7 @@ class BaseRegistration:
             wanted = self._wanted()
             # The value of the server's own file is not compared, because the program may write a new one.
             is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])
-            if is_right and owner and owner.text == self._names[-1] and self.state != "ended":
+            if is_right and owner and owner.text == self._names[-1] and not self._lacks_session:
                 self._rev, self._written = rev, wanted
                 return
             break
@@ -250,8 +254,8 @@ class BaseRegistration:
                 if type(why) is not type(self.problem) and not self._closed.is_set:
                     log.warning("%s may not be registered: %s", self.path, why)
                 self.problem = why
-                if not self._rev and not isinstance(why, (*OUTAGES, SessionLost, Mismatch)):
-                    break  # Without background, register would have raised this error, so the registration ends.
+                if not self._rev and (why.code == "BAD_PATH" or why.status == 413):
+                    break  # No cluster accepts this path or value.
                 await self._closed.wait(backoff.next_pause())
             else:
                 self.problem = None
@@ -269,7 +273,7 @@ class BaseRegistration:
             raise problem.with_traceback(None)
         if self._is_marked and time.monotonic() >= self._mark_due:
             await self._read_mark()
-        if self.state == "ended" or self._written != self._wanted():
+        if self._lacks_session or self._written != self._wanted():
             await self._stop_watcher()
             self._written = None
             await (self._repair() if self._rev else self._write_first())

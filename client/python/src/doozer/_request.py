@@ -17,6 +17,7 @@ from ._http import Response
 from ._pool import Lane, Pool
 from ._stream import NoAnswer
 from ._timeouts import CONNECT_TIMEOUT, MAX_OVERTIME, REACH_TIME
+from ._values import user_of
 
 Query = Mapping[str, Union[str, int, None]]
 
@@ -29,6 +30,8 @@ AT_ONCE = {"Prefer": "wait=0"}  # With this header, a request for a lock joins t
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
 _PATH_CODES = "BAD_PATH", "ISDIR", "NOTDIR", "REV_MISMATCH"  # the error codes that concern the path of the request
+_NAMED_PATHS = 3  # the most paths of a transaction that an error names
+_GENERATED_SECRET = re.compile("[^/:]+:[A-Z2-7]{26,}")  # matches the secret of a user, as doozer user makes it
 _TOO_LARGE = (413, 414, 431)  # the statuses for a request that is too large, so that another attempt would not help
 _CHANGED = (203, 206, 226)  # the statuses which say that the body is transformed, partial, or a delta
 # Each entry has a key that a node's JSON answer always contains, then the path prefixes and the methods for which that holds. None means
@@ -217,7 +220,19 @@ class Request:
             except (ValueError, LookupError, TypeError):  # A program can send any body through Client.nodes.
                 return ""
         route = re.match("/v1/(files|locks|elections)", self.path)
-        return self.path[route.end() :] if route and error.code in _PATH_CODES else ""
+        if isinstance(error, Denied) and self.path.startswith("/v1/sessions"):
+            return "a session"
+        if isinstance(error, Denied) and not route:
+            return self._paths_in_txn() if self.path == "/v1/txn" else str(self.query.get("glob") or "")
+        return self.path[route.end() :] if route and (error.code in _PATH_CODES or isinstance(error, Denied)) else ""
+
+    def _paths_in_txn(self) -> str:
+        """Return the first paths of a transaction, for a denial that names no step."""
+        try:
+            paths = list(dict.fromkeys(str(step["path"]) for step in json.loads(self.body or b"")["steps"]))
+        except (ValueError, LookupError, TypeError):
+            return ""
+        return ", ".join(paths[:_NAMED_PATHS] + ["..."] * (len(paths) > _NAMED_PATHS))
 
     def _expected_key(self) -> str | None:
         for key, paths, methods in _KEYS:
@@ -258,6 +273,21 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
     if path.startswith("/v1/") and answer.status not in _TOO_LARGE:
         return Unavailable(detail)
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
+
+
+def name_user(error: DoozerError, secret: str | None) -> None:
+    """Add the user's name to a denial, and remove the node's advice about the cluster's secret.
+
+    A secret of the cluster can have a colon too, and no part of it may appear in an error. So the name appears only if the secret has the
+    generated form, or the node has applied a user's rules.
+    """
+    if not (isinstance(error, Denied) and secret and user_of(secret)):
+        return
+    if _GENERATED_SECRET.fullmatch(secret) or (error.status == 403 and "rules" in error.detail):
+        error.user = secret.partition(":")[0]
+    if error.status == 401 and "secret of the cluster" in error.detail:
+        error.detail = "permission denied; the cluster does not know this secret, which may have been removed or replaced"
+        error.args = error.detail, *error.args[1:]
 
 
 def file_url(prefix: str, path: str) -> str:

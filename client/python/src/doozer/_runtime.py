@@ -181,7 +181,7 @@ class Runtime(Protocol):
         """Send a request that releases something, such as a lock. The caller runs within finish. send must be safe to repeat.
 
         send gets its time limit, which is normally timeout seconds. If the caller of finish is interrupted, before or during this call,
-        only grace seconds remain, or less if another release has just run out of time.
+        only grace seconds remain. Both limits are shorter if another release has just run out of time.
         """
 
     async def guard(self, work: Work[T], settle: Callable[[Job], Work[object]]) -> T:

@@ -90,8 +90,8 @@ class CopyFile:
         self.path, self._owner = path, owner
         self._folder, name = os.path.split(path)
         self._prefix = f".{name}.doozer-"  # the start of the names of this copy's temporary files
-        self._lock = threading.Lock()  # guards the file and _refused
-        self._refused = False
+        self._lock = threading.Lock()  # guards the file
+        self.is_refused = False  # true from a call of discard until the mirror has read the files again
 
     def _after_time(self, saved: Saved) -> bytes:
         fields = {"rev": saved.rev, **self._owner._asdict(), "cluster": saved.cluster}
@@ -116,7 +116,7 @@ class CopyFile:
         Raise FileExistsError if the file is not a saved copy, or if an empty copy would replace the files of another cluster.
         """
         with self._lock:
-            if self._refused:
+            if self.is_refused:
                 return
             if self._is_other_file():
                 raise FileExistsError("that file is no saved copy: name another one, or delete it")
@@ -176,14 +176,14 @@ class CopyFile:
         return False
 
     def discard(self, refusing: str) -> None:
-        """Delete the copy, and never write it again, because the cluster with the id refusing has denied the user access.
+        """Delete the copy, and stop writing it, because the cluster with the id refusing has denied the user access.
 
         A copy from another cluster stays, because the refusing cluster may be a new, empty one that has no users yet.
         """
         with self._lock:
             if self._is_of_other(refusing):
                 return
-            self._refused = True
+            self.is_refused = True
         self.delete()
 
     def delete(self) -> None:
@@ -295,7 +295,7 @@ class Saver:
     def note(self, has_changed: bool) -> None:
         """Schedule a save. has_changed says that the files have changed. Otherwise only their confirmation time has."""
         if has_changed:
-            self._has_changed, self._withheld = True, False
+            self._has_changed, self._withheld, self._file.is_refused = True, False, False
         self._wake.set()
 
     def withdraw(self) -> None:
@@ -342,7 +342,7 @@ class Saver:
             self._rev, self._confirmed, self._fails = saved.rev, saved.confirmed, False
 
     async def discard(self, refusing: str) -> None:
-        """Delete the file, and never write it again. See CopyFile.discard."""
+        """Delete the file, and write no new one until the mirror's files have changed. See CopyFile.discard."""
         try:
             await self._runtime.finish(self._runtime.offload(lambda: self._file.discard(refusing)))
         except OSError as why:

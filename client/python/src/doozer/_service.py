@@ -109,7 +109,7 @@ class BaseService:
 
     @property
     def _state(self) -> Instances:
-        state: Instances = self._mirror.value
+        state: Instances = self._mirror.view.value
         return state
 
     @property
@@ -149,7 +149,9 @@ class BaseService:
         mirror = self._mirror
         while True:
             try:
-                state = self._state
+                state: Instances | None = self._state
+            except Denied:  # A rule forbids the files, and can be undone.
+                state = known
             except DoozerError:
                 if mirror._closed:
                     return None
@@ -157,4 +159,4 @@ class BaseService:
             if state != known:
                 return state
             with mirror._changed:
-                await mirror._until(lambda: mirror._view.value != known, None)
+                await mirror._until(lambda: mirror._view.value != known and not mirror._forbidden, None)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import logging
 import os
@@ -22,7 +23,7 @@ from ._lock_guard import LockGuard
 from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AT_ONCE, Query, file_url
-from ._runtime import Flag, Job
+from ._runtime import Flag, Job, Signal
 from ._slips import note_lease, warn_once
 from ._stamps import Claim
 from ._survey import try_to_spawn
@@ -36,6 +37,7 @@ PAUSE = 0.1  # seconds between two requests for a lock if the node does not wait
 OVERRUN = 0.1  # seconds by which a poll may outlast the timeout of its lock: to end it early costs a connection
 MAX_DOUBTS = 16  # beyond so many, the old ones share one search for their places
 DENIED_PAUSE = 4.0  # the most seconds between two looks for a place that the session may not read
+RELEASE_SHARE = 0.2  # of the client's timeout, which a release gets if that is more than GRACE
 HELD = -1  # stands for a lock that this session has, or waits for
 LINKS = "/ctl/link"  # has a file for each file of a session
 TAKEN = "another session has the lock"
@@ -56,6 +58,11 @@ def _widen_glob(glob: str, path: str) -> str:
     return os.path.commonprefix([glob, path]).rpartition("/")[0] + "/**"
 
 
+def _deadline(timeout: float | None) -> float:
+    limit = wait_limit(timeout)
+    return inf if limit is None else _now() + limit
+
+
 def _why_locked(told: dict[str, Any]) -> str:
     return f"{told['obstacle']} is in the way: a lock or an election needs a directory of its own" if "obstacle" in told else TAKEN
 
@@ -71,7 +78,7 @@ class _Doubt(NamedTuple):
 class BaseSession:
     """The logic of Session and AsyncSession."""
 
-    def __init__(self, client: BaseClient, persistent: bool = False) -> None:
+    def __init__(self, client: BaseClient, persistent: bool = False, turn: Signal | None = None) -> None:
         self.client = client
         self.persistent = persistent
         self.name = ""
@@ -90,16 +97,21 @@ class BaseSession:
         self._left_locks = ""  # a glob for the locks whose place this session has deleted, or a lost request may still create
         self._search_at = inf  # when the places of such requests are next searched
         self._epoch = self._searched_epoch = ""  # of the latest renewal, and of the latest search for revived places
-        self._turn = self._runtime.signal()  # protects the state and the next three, and announces changes
+        self._turn: Signal = turn or self._runtime.signal()  # protects the state and the next three, and announces changes
         self._held: dict[str, int] = {}  # the tokens of the locks that the program may use
         self._lost_at = -inf  # when a doubt last cost the program its locks
         self._places: dict[str, int] = {}  # the locks of this session: HELD, or the token of a place that is still to be deleted
         self._doubts: dict[str, _Doubt] = {}  # by the path of the lock
         self._takers: dict[str, object] = {}  # the thread or task that has last asked for each of the places
+        # A node gives a session one place in a queue. So further holders of a semaphore use extra sessions, which end with this one.
+        self._extras: list[BaseSession] = []
+        self._is_adding_extra = False
+        self._options: tuple[int | None, str] = None, ""  # the lease and the label, for the extra sessions
 
     async def _begin(self, lease: int | None, label: str, attempts: Attempts | None = None) -> None:
         """Create the session, and its jobs."""
         note_lease(lease)
+        self._options = lease, label
         await note_holder(self, self._runtime)
         creation = attempts or Attempts(self._runtime)
 
@@ -203,6 +215,8 @@ class BaseSession:
         for bell in self._renewer.wake, self._chores, self._watcher_bell:
             bell.ring()
         with self._turn:
+            for extra in self._extras:
+                extra._end()
             self._turn.notify_all()
 
     def _tend(self) -> None:
@@ -367,22 +381,23 @@ class BaseSession:
             raise
         return int(answer.json()["rev"])
 
-    async def _lock(self, path: str, timeout: float | None, holders: int = 1) -> int:
+    async def _lock(self, path: str, timeout: float | None, holders: int = 1) -> tuple[int, BaseSession]:
+        """Take a lock or a semaphore. Return the token, and the session that holds it: this one, or an extra one."""
         if not isinstance(holders, int) or isinstance(holders, bool):
             raise TypeError(f"holders is a whole number, not {holders!r}")
         if holders < 1:
             raise ValueError(f"a semaphore has at least 1 holder, not {holders}")
-        return await self._take(file_url("/v1/locks", path), path, b"", timeout, holders)
+        url, end = file_url("/v1/locks", path), _deadline(timeout)
+        owner = await self._await_turn(path, end, holders)
+        return await owner._take(url, path, b"", end, holders), owner
 
     async def _campaign(self, path: str, value: Value, timeout: float | None, attempts: Attempts | None = None) -> int:
-        return await self._take(file_url("/v1/elections", path), path, encode(value), timeout, 1, attempts)
+        url, body, end = file_url("/v1/elections", path), encode(value), _deadline(timeout)
+        await self._await_turn(path, end, 1)
+        return await self._take(url, path, body, end, 1, attempts)
 
-    async def _take(self, url: str, path: str, value: bytes, timeout: float | None, holders: int, given: Attempts | None = None) -> int:
-        """Take a lock, and return its token."""
-        self._check()
-        limit = wait_limit(timeout)
-        end = _now() + (inf if limit is None else limit)
-        await self._await_turn(path, end)
+    async def _take(self, url: str, path: str, value: bytes, end: float, holders: int, given: Attempts | None = None) -> int:
+        """Take a lock whose place _await_turn has reserved, and return its token."""
         attempts = given or Attempts(self._runtime)
         claim = attempts.claim = Claim()
         try:
@@ -424,20 +439,51 @@ class BaseSession:
             await request.join(pause)
             pause = min(2 * pause, PAUSE)
 
-    async def _await_turn(self, path: str, end: float) -> None:
-        """Wait until no other thread or task has the lock: the cluster knows only the session."""
-        with self._turn:
-            while True:
+    async def _await_turn(self, path: str, end: float, holders: int) -> BaseSession:
+        """Reserve the place of this session or an extra one in a queue, and return that session. Wait while other callers use all places."""
+
+        def find_free() -> BaseSession | None:
+            self._extras = [extra for extra in self._extras if extra.state != "ended"]
+            return next((session for session in [self, *self._extras][:holders] if path not in session._places), None)
+
+        def may_add() -> bool:
+            return 1 + len(self._extras) < holders and not self._is_adding_extra
+
+        self._check()  # After a fork, a thread that no longer exists may have the lock.
+        while True:
+            with self._turn:
                 self._check()
-                if path not in self._places:
-                    self._places[path], self._takers[path] = HELD, self._runtime.caller()
+                if owner := find_free():
+                    owner._places[path], owner._takers[path] = HELD, self._runtime.caller()
+                    return owner
+                if not may_add():
+                    if end == inf and holders == 1 and path in self._held and self._takers.get(path) == self._runtime.caller():
+                        warn_once(f"the caller already has the lock {path}, and waits for itself: locks are not re-entrant")
+                    left = end - _now()
+                    if left <= 0 and not (self._is_adding_extra and 1 + len(self._extras) < holders):
+                        raise Locked("this session has the lock already", status=423)
+                    await self._turn.until(lambda: find_free() or may_add() or self._ended.is_set, min(left, 1.0) if left > 0 else PAUSE)
+                    continue
+                self._is_adding_extra = True
+            await self._add_extra(end)
+
+    async def _add_extra(self, end: float) -> None:
+        """Begin an extra session. It shares the signal of this one, so that waiting callers notice its free places."""
+        extra = BaseSession(self.client, self.persistent, self._turn)
+        try:
+            await extra._begin(*self._options)
+            with self._turn:
+                if not self._ended.is_set:
+                    self._extras.append(extra)
                     return
-                if end == inf and path in self._held and self._takers.get(path) == self._runtime.caller():
-                    warn_once(f"the caller already has the lock {path}, and waits for itself: locks are not re-entrant")
-                left = end - _now()
-                if left <= 0:
-                    raise Locked("this session has the lock already", status=423)
-                await self._turn.until(lambda: path not in self._places or self._ended.is_set, min(left, 1.0))
+            await self._runtime.finish(extra._close())
+        except OUTAGES:
+            if _now() >= end:
+                raise
+        finally:
+            with self._turn:
+                self._is_adding_extra = False
+                self._turn.notify_all()
 
     async def _await_lock(self, url: str, path: str, value: bytes, end: float, attempts: Attempts, claim: Claim, holders: int) -> int:
         """Wait for the lock in the cluster's queue, and return the token."""
@@ -509,6 +555,11 @@ class BaseSession:
     def _holds(self, path: str, token: int) -> bool:
         return self.alive and self._held.get(path) == token
 
+    @property
+    def _release_time(self) -> float:
+        """The seconds that a release or a close may take. They are few, because the lease has the same effect, and the program may be exiting."""
+        return min(self.client.timeout, max(GRACE, RELEASE_SHARE * self.client.timeout))
+
     async def _release(self, path: str, token: int) -> None:
         """Release a lock, unless it is lost: then _tend_locks deletes its place."""
         if not self._own:
@@ -518,7 +569,7 @@ class BaseSession:
                 return
             del self._held[path]
             self._turn.notify_all()
-        await self._runtime.finish(self._leave(path, token, self.client.timeout))
+        await self._runtime.finish(self._leave(path, token, self._release_time))
 
     async def _leave(self, path: str, token: int, timeout: float) -> None:
         """Leave the queue of a lock, and let other threads or tasks join it. If no node answers, _tend_locks tries again."""
@@ -660,15 +711,16 @@ class BaseSession:
 
     async def _close(self) -> None:
         """End the session. The caller protects this from cancellation."""
-        was_open = self.state != "ended"
-        if was_open:
+        sessions = [(session, session.state != "ended") for session in (self, *self._extras)]
+        if self.state != "ended":
             self._end()
-        for job in self._jobs:
-            await job.stop()
-        if self._own:
-            await self._stop_watcher()
-        if was_open:
-            await self._delete(min(self._lease, self.client.timeout))
+        for session, was_open in sessions:
+            for job in session._jobs:
+                await job.stop()
+            if self._own:
+                await session._stop_watcher()
+            if was_open:
+                await session._delete(min(self._lease, self._release_time))
 
     async def _delete(self, timeout: float) -> None:
         with contextlib.suppress(DoozerError):  # then the cluster ends the session after its lease
@@ -678,40 +730,46 @@ class BaseSession:
 class BaseLock:
     """The logic of Lock and AsyncLock."""
 
-    def __init__(self, session: BaseSession, path: str, token: int) -> None:
+    def __init__(self, session: BaseSession, path: str, token: int, owner: BaseSession | None = None) -> None:
         self.session = session
         self.path = path
         self.token = token  # higher than that of each earlier holder
+        self._owner = owner or session  # the session that has the place in the queue
         self._released = False
-        self._after_loss = session._lost_at  # a later grant can have the same token
+        self._entries = itertools.count()  # counts the with statements, atomically
+        self._after_loss = self._owner._lost_at  # a later grant can have the same token
 
     @property
     def check(self) -> Step:
         """A step that lets a transaction succeed only while this session has the lock."""
-        return check(f"{self.path}/{self.session.name}-http", self.token)
+        return check(f"{self.path}/{self._owner.name}-http", self.token)
 
     @property
     def held(self) -> bool:
         """Whether the program may use the lock: it is neither released nor deleted, and its session has been alive all the time."""
-        return not self._released and self.session._holds(self.path, self.token) and self._after_loss == self.session._lost_at
+        owner = self._owner
+        return not self._released and self.session.state != "ended" and owner._holds(self.path, self.token) and self._after_loss == owner._lost_at
 
     def _note_entered(self) -> None:
-        if self._released:
-            warn_once(f"the lock {self.path} is released, and a with statement does not take it again: call the session each time")
+        """Raise an error unless the block of a with statement would run with the lock, and as its only user."""
+        if next(self._entries) or self._released:
+            raise DoozerError(f"the lock {self.path} is used up, and a with statement does not take it again: call the session each time")
+        if not self.held:
+            raise (DoozerError if self.session.alive else SessionLost)(f"the lock {self.path} is lost")
 
     def _give_up(self) -> None:
         """Tell the program that it no longer holds the lock. Its place stays until the session ends, so its check still passes."""
-        with self.session._turn:
+        with self._owner._turn:
             self._released = True
-            self.session._turn.notify_all()
+            self._owner._turn.notify_all()
 
     async def _wait_lost(self, timeout: float | None) -> bool:
-        return await self.session._until(lambda: not self.held, timeout)
+        return await self._owner._until(lambda: not self.held, timeout)
 
     async def _release(self) -> None:
         if self.held:
             self._released = True
-            await self.session._release(self.path, self.token)
+            await self._owner._release(self.path, self.token)
 
 
 class Leader(NamedTuple):

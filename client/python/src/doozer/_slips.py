@@ -1,10 +1,8 @@
-"""Detects mistakes in a call that no node would report. A mistake gets a warning if the program can still work, and otherwise an error."""
+"""Detects mistakes in a call that no node would report. A call gets only a warning if it may be meant, and its result is right."""
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import inspect
 import logging
 import re
 
@@ -41,38 +39,18 @@ def note_lease(lease: object) -> None:
         note_milliseconds("lease", lease)
 
 
-def note_timeout(timeout: object) -> None:
-    """Warn of timeout=-1, which means no limit in other libraries, but no wait here."""
-    if isinstance(timeout, int) and timeout == -1:
-        warn_once("timeout=-1 does not wait at all: to wait without limit, pass None")
-
-
-def note_flag(name: str, flag: object) -> None:
-    """Warn of a number that is passed for a boolean parameter. It was probably meant for a later parameter."""
+def check_flag(name: str, flag: object) -> None:
+    """Raise TypeError for a number that is passed for a boolean parameter. It was probably meant for a later parameter."""
     if isinstance(flag, (int, float)) and flag not in (0, 1):
-        warn_once(f"{name} is True or False, and got {flag!r}: pass the argument by its name")
+        raise TypeError(f"{name} is True or False, and got {flag!r}: pass the argument by its name")
 
 
-def note_health_result(path: str, result: object, truths: set[bool]) -> None:
-    """Warn if a health check returns a value that counts as healthy, but was probably not meant so.
-
-    Such values are generators, whose code has not run, and values that are at times truthy and at times falsy, like exit statuses.
-    truths collects the truth values of the check's results.
-    """
-    if result is None or result is True:
-        return
-    with contextlib.suppress(Exception):  # bool() raises an error for some types, such as NumPy arrays.
-        truths.add(bool(result))
-        if len(truths) > 1 or inspect.isgenerator(result) or inspect.isasyncgen(result):
-            warn_once(f"the health check of {path} has returned {type(result).__name__}, which counts as healthy: return a bool, or raise an error")
-
-
-def check_tls(tls: object, has_https: bool) -> None:
-    """Raise TypeError if tls is not an SSL context. Warn if tls is given, but no address uses https."""
-    if has_https and tls is not None and not hasattr(tls, "wrap_socket"):
+def check_tls(tls: object, urls: list[str]) -> None:
+    """Raise an error if tls is not an SSL context, or if an address would not use it."""
+    if tls and any(url.strip().lower().startswith("http:") for url in urls):
+        raise ValueError("tls is set, so each address has to begin with https://: requests to http:// are not encrypted")
+    if tls is not None and not hasattr(tls, "wrap_socket") and any(url.strip().lower().startswith("https:") for url in urls):
         raise TypeError(f"tls is an ssl.SSLContext, as from ssl.create_default_context(cafile=path), not {type(tls).__name__}")
-    if tls and not has_https:
-        warn_once("tls has no effect, since no address begins with https://: requests are not encrypted")
 
 
 def check_steps(steps: object) -> None:
@@ -82,16 +60,15 @@ def check_steps(steps: object) -> None:
 
 
 class GlobGuard:
-    """Warns once if a program asks a mirror for a path that the mirror's glob can never match."""
+    """Detects that a program asks a mirror for a path that the mirror's glob can never match."""
 
     def __init__(self, glob: str) -> None:
         self._glob = glob
         pattern = re.sub(r"\*.*\*", "**", glob) if len(re.findall(r"\*+", glob)) > MAX_STARS else re.sub(r"\*\*+", "**", glob)
         self._pattern = re.compile("".join(_WILDCARDS.get(part) or re.escape(part) for part in re.findall(r"\*\*|.", pattern)))
-        self._has_warned = False
 
-    def note_missing(self, path: str) -> None:
-        """Handle a read that has found no file: warn if the path is outside the glob."""
-        if not self._has_warned and not self._pattern.fullmatch(path):
-            self._has_warned = True
-            warn_once(f"the mirror of {self._glob} can never have {path!r}: '*' stands for one name, and '**' for all files below")
+    def check_path(self, path: str) -> None:
+        """Raise an error if a path is outside the glob. The file may exist, so the mirror must not report it as missing."""
+        if not self._pattern.fullmatch(path):
+            advice = "'*' stands for one name, and '**' for all files below"
+            raise error_of(400, "BAD_PATH", f"the mirror of {self._glob} can never have {path!r}: {advice}")

@@ -20,6 +20,7 @@ from typing import Any, Callable, cast
 
 from ._cleanup import GraceTimer, ProtectedTask, Send, is_interrupted, out_of_time
 from ._connection import READ_SIZE, poller_of, tls_name
+from ._errors import OUTAGES
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
 from ._timeouts import LONGEST_ATTEMPT
@@ -575,13 +576,15 @@ class Tasks(Runtime):
         return task.result()
 
     async def release(self, send: Send, timeout: float, grace: float) -> None:
-        task = self._begin_protected(send(timeout))
+        task = self._begin_protected(send(self._grace_timer.limit(timeout)))
         await asyncio.wait([task, _interrupted.get() or task], return_when=asyncio.FIRST_COMPLETED)
         limit = self._grace_timer.limit(grace)
         if not await _Task(task).join(limit):
             self._grace_timer.note_expired(limit, grace)
             task.abort()
             await _outlast(task)
+        elif not task.cancelled() and isinstance(task.exception(), OUTAGES):
+            self._grace_timer.note_expired(limit, grace)
         if task.cancelled():
             raise out_of_time(limit)
         task.result()

@@ -11,8 +11,8 @@ import re
 import threading
 from typing import Any, Union
 
+from ._errors import error_of
 from ._secret import SecretText
-from ._slips import note_timeout, warn_once
 
 Value = Union[str, bytes]
 
@@ -83,7 +83,8 @@ def wait_limit(timeout: float | None) -> float | None:
     """Return seconds as the module threading takes them: None for no limit."""
     if timeout is not None and math.isnan(timeout):
         raise ValueError("timeout is a number of seconds, not nan")
-    note_timeout(timeout)
+    if isinstance(timeout, int) and timeout == -1:  # The module threading takes -1 for no limit.
+        raise ValueError("timeout is a number of seconds, not -1: to wait without limit, pass None")
     return None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout
 
 
@@ -103,11 +104,11 @@ def glob_below(directory: str) -> str:
 
 
 def check_glob(glob: str) -> None:
-    """Refuse None, such as a variable that is not set. A node would take it for all files."""
+    """Refuse None and "", such as a variable that is not set. A node would take it for all files."""
     if not isinstance(glob, str):
         raise TypeError(f"a glob is str, not {type(glob).__name__}")
     if not glob:
-        warn_once("the glob is empty, so it matches all files: if that is meant, write '/**'")
+        raise error_of(400, "BAD_PATH", "the glob is empty: all files are '/**'")
 
 
 def value_in(told: dict[str, Any]) -> bytes:

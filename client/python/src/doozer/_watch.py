@@ -15,9 +15,8 @@ from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
-from ._request import CHECK
+from ._request import CHECK, name_user
 from ._resumer import Resumer
-from ._slips import warn_once
 from ._stream import Change, Event, Stream, change_in, final_error_in
 from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
 from ._values import check_glob, glob_below
@@ -65,7 +64,7 @@ class BaseWatch(Resumer):
 
     def _note_entered(self) -> None:
         if self._closed:
-            warn_once(f"the watch of {self._glob} is closed, so it reports no change: begin another one")
+            raise DoozerError(f"the watch of {self._glob} is closed, so it reports no change: begin another one")
 
     def _skip_check(self, rev: int) -> None:
         """Begin after a revision without asking a node first. No caller waits for an error."""
@@ -280,6 +279,9 @@ class BaseWatch(Resumer):
         self._leave_node("the connection to the node has ended")
         if (final := final_error_in(event)) is not None:
             self._backoff.reset()
+            if isinstance(final, Denied):
+                final._path, final._ends_watch = self._glob, True
+                name_user(final, self._nodes._secret)
             if not (isinstance(final, Denied) and may_log_in):
                 raise final
 

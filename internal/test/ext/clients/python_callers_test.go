@@ -39,6 +39,13 @@ func TestPythonSlips(t *testing.T) {
 	})
 }
 
+// The README's service starts during an outage, with and without saved copies.
+func TestPythonServiceStartsInOutage(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, pythonTests+"outage_start.py", webtest.StartLoneNode(t).Web, clients+"/python/README.md")
+}
+
 // from_file reaches a secure cluster, a node for tests and that of "make run".
 func TestPythonFindsCluster(t *testing.T) {
 	t.Parallel()

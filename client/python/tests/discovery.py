@@ -9,6 +9,7 @@ import os
 import socket
 import sys
 import tempfile
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from logging.handlers import BufferingHandler
 from pathlib import Path
@@ -120,6 +121,35 @@ def check_saved_copy(db: doozer.Client, copy: str) -> None:
             assert "saved copy" in str(service.problem) and service.age > 0
 
 
+def check_relisting(db: doozer.Client, copy: str) -> None:
+    """After a restore, a service keeps its servers until all are back, or until the cluster grants locks."""
+    root, nodes, asked = db.get("/ctl/id").text, db._nodes, threading.Semaphore(0)
+    real = nodes.ask
+
+    async def ask(method: str, path: str, *args: Any, **named: Any) -> Any:
+        if not path.endswith("/ctl/recovery/begun"):
+            return await real(method, path, *args, **named)
+        asked.release()
+        return mock.Mock(body=f"{root} NEW 1 {phases}".encode())
+
+    for comes_back in True, False:
+        db.commit(doozer.put("/back/a", "a:1"), doozer.put("/back/b", "b:1"), doozer.delete("/back/c"))
+        db.discover("/back", save=copy).close()
+        db.commit(doozer.delete("/back/b"), doozer.put("/back/c", "c:1"))
+        phases = "serving"
+        with mock.patch.object(nodes, "ask", ask), db.discover("/back") as fresh, db.discover("/back", save=copy) as service:
+            assert names(fresh.active) == ["a", "c"]
+            while asked.acquire(blocking=False):
+                pass
+            assert all(asked.acquire(timeout=60) for _ in range(3))  # the mirror has read the files again
+            assert names(service.active) == ["a", "b"] and "registering again" in str(service.problem)
+            if comes_back:
+                db.set("/back/b", "b:1")
+            else:
+                phases = "serving granting"
+            assert names(next(servers for servers in service.updates() if "c" in names(servers))) == list("abc" if comes_back else "ac")
+
+
 def check_fork(db: doozer.Client) -> None:
     """A forked process continues a loop of its parent."""
     with db.discover("/forked") as service:
@@ -138,6 +168,7 @@ with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as 
     check_picks(client)
     check_updates(client)
     check_saved_copy(client, folder + "/copy")
+    check_relisting(client, folder + "/back")
     if "ON_LOOP" not in globals():
         check_fork(client)
 print("all is well")

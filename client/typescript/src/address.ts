@@ -60,6 +60,15 @@ export function whyLeftOut(path: string, value: Uint8Array): string | undefined 
   }
 }
 
+/** Reports whether callers may take a file for a server: it is below /services, or its value is an address with a port. */
+export function isInstance(path: string, value: Uint8Array): boolean {
+  try {
+    return path.startsWith(services) || parseEndpoint(value).port !== 0;
+  } catch {
+    return false;
+  }
+}
+
 /** Decodes a value by its byte order mark, as `decode` does. Throws for invalid UTF-16, and for text in another wide encoding. */
 function decodeStrictly(value: Uint8Array): string {
   try {

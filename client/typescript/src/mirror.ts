@@ -4,6 +4,7 @@ import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, errorOf, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
+import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
 import { checkGlob, warnIfOutside, warnOfOptions, warnOfSeconds, warnOfTimeout, warnOnce } from "./slips.js";
@@ -278,6 +279,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private async connect(): Promise<Changes> {
     const [asked, inBackground] = [Date.now(), this.first !== undefined];
     const read = this.mustRead ? await this.readState(inBackground) : undefined;
+    const shown = read && this.shownView ? this.shown.toMap().values() : undefined;
+    if (read) await checkRelisting(this.client, read, shown, this.copy, { signal: this.closed.signal, inBackground });
     if (read && this.hasOtherRights && this.losesShownFile(read)) await this.copy?.delete(this.shown.cluster);
 
     const seen = (read ?? this.latest).rev;

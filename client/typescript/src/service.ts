@@ -31,36 +31,45 @@ export interface Instance extends Endpoint {
 interface Listing {
   instances: readonly Instance[];
   active: readonly Instance[];
-  /** Each active instance has as many tickets as its weight. Those of `active[i]` are the numbers from `bounds[i]` to `bounds[i + 1] - 1`. */
-  bounds: readonly number[];
-  /** The index in `active`, by name. */
-  places: ReadonlyMap<string, number>;
+  /** The shares of the active instances, in their order, and by name. */
+  shares: readonly Share[];
+  shareOf: ReadonlyMap<string, Share>;
+}
+
+/** An active instance has as many tickets as its weight: the numbers from `start` to `end - 1`. */
+interface Share {
+  instance: Instance;
+  start: number;
+  end: number;
 }
 
 /** Returns the listing of instances whose standbys are marked. */
 function listingOf(instances: Instance[]): Listing {
   const active = instances.filter(({ standby }) => !standby);
-  const bounds = [0];
-  for (const { weight } of active) bounds.push(bounds.at(-1)! + (weight || 1)); // If an active instance has weight 0, all have.
-  return { instances: Object.freeze(instances), active: Object.freeze(active), bounds, places: new Map(active.map(({ name }, at) => [name, at])) };
+  let end = 0;
+  const shares = active.map((instance) => {
+    const start = end;
+    end += instance.weight || 1; // If an active instance has weight 0, all have, and they get equal shares.
+    return { instance, start, end };
+  });
+  return { instances: Object.freeze(instances), active: Object.freeze(active), shares, shareOf: new Map(shares.map((share) => [share.instance.name, share])) };
 }
 
 /** Returns the active instance that has a drawn ticket, or undefined. `chance` is at least 0, and less than 1. */
-function pickFrom({ active, bounds, places }: Listing, chance: number, except: Instance[]): Instance | undefined {
-  const skipped = [...new Set(except.flatMap(({ name }) => places.get(name) ?? []))].sort((a, b) => a - b);
-  const ticketsOf = (at: number) => bounds[at + 1]! - bounds[at]!;
-  const count = skipped.reduce((left, at) => left - ticketsOf(at), bounds.at(-1)!);
-  if (count === 0) return undefined;
+function pickFrom({ shares, shareOf }: Listing, chance: number, except: Instance[]): Instance | undefined {
+  const skipped = [...new Set(except.flatMap(({ name }) => shareOf.get(name) ?? []))].sort((a, b) => a.start - b.start);
+  const count = skipped.reduce((left, { start, end }) => left - (end - start), shares.at(-1)?.end ?? 0);
   let ticket = Math.floor(chance * count);
-  for (const at of skipped) if (ticket >= bounds[at]!) ticket += ticketsOf(at);
+  for (const { start, end } of skipped) if (ticket >= start) ticket += end - start;
 
-  let [low, high] = [0, active.length]; // bounds[low] <= ticket < bounds[high]
-  while (high - low > 1) {
+  for (let [low, high] = [0, shares.length]; low < high; ) {
     const middle = (low + high) >> 1;
-    if (bounds[middle]! <= ticket) low = middle;
-    else high = middle;
+    const share = shares[middle];
+    if (!share || ticket < share.start) high = middle;
+    else if (ticket >= share.end) low = middle + 1;
+    else return share.instance;
   }
-  return active[low];
+  return undefined; // all instances are skipped
 }
 
 /** An instance's file, with the instance that was parsed from it. */

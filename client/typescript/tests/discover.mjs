@@ -107,7 +107,35 @@ async function startsWithSavedCopy() {
   assert.deepEqual([service.problem, service.age], [undefined, 0]);
 }
 
-for (const test of [parsesTheTable, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy]) {
+async function keepsServersWhileRelisting() {
+  await db.commit(put("/services/back/a", "a:1"), put("/services/back/b", "b:1"));
+  await db.discover("back", { save: "back.json" });
+  await db.close();
+  await db.commit(del("/services/back/a"), del("/services/back/b"), put("/services/back/c", "c:1"));
+
+  const real = globalThis.fetch;
+  const id = (await db.get("/ctl/id")).text;
+  let [phases, asked] = ["serving", 0];
+  globalThis.fetch = async (url, init) => {
+    if (!String(url).includes("/ctl/recovery/begun")) return real(url, init);
+    asked++;
+    const headers = new Headers((await real(String(url).replace("/ctl/recovery/begun", "/ctl/id"), init)).headers);
+    const text = `${id} NEW 1 ${phases}`;
+    headers.set("Content-Length", String(text.length));
+    return new Response(text, { headers });
+  };
+  assert.deepEqual(names((await db.discover("back")).active), ["c"], "a caller without a list does not wait");
+  const service = await db.discover("back", { save: "back.json", wait: 60_000 });
+  await db.set("/services/back/a", "a:1");
+  for (const before = asked; asked < before + 4; ) await new Promise((resolve) => setTimeout(resolve, 10));
+  assert.deepEqual(names(service.active), ["a", "b"]);
+  assert.match(service.problem.message, /registering again/);
+  phases = "serving granting";
+  for await (const list of service.updates()) if (names(list).join() === "a,c") break;
+  globalThis.fetch = real;
+}
+
+for (const test of [parsesTheTable, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
   warnings.length = 0;
   await test();
   await db.close();

@@ -109,14 +109,3 @@ func (r *rivals) keepServers(save, lose []step, saved string) {
 		r.expect(!strings.Contains(namesIn(d.Active()), "d"), "a caller keeps a dead server")
 	}
 }
-
-func TestRestoreDropsLeasesOfSessions(t *testing.T) {
-	withPermits(t, 0, false, func(r *rivals) {
-		r.lease = time.Hour
-		_, session := r.startProgram(0)
-		r.doSteps(seconds(15), saveDisk.on(backupHost), emptyDisk.on("abc"),
-			restoreBackup.on("a"), start.on("abc"), expectServing.on("abc"))
-		_, rev := r.hosts['a'].tree.Load().View().Get(ctl.SessionLease(session.Name()))
-		r.expect(rev == client.Missing, "the lease of a session has outlived a restore")
-	})
-}

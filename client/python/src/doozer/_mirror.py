@@ -15,6 +15,7 @@ from ._attempts import Backoff
 from ._client import BaseClient, File
 from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable
 from ._forks import stop_inherited_job
+from ._relisting import RELISTING, is_relisting, lacks_instance
 from ._request import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
@@ -284,6 +285,7 @@ class BaseMirror:
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
         shown = self._view  # unchanged files keep their objects, and their memory
         view = _view_of((shown[file.path] if shown.get(file.path) == file else file for file in walk.files), walk.rev, cluster)
+        await self._check_relisting(view, timeout)
         if self._has_other_rights and any(path in self._latest and path not in view for path in shown):
             self._withdraw_copy()
         try:
@@ -292,6 +294,16 @@ class BaseMirror:
             self._offer(view, None, begun, outage)
             raise
         self._offer(view, None, begun)
+
+    async def _check_relisting(self, view: View, timeout: float | None) -> None:
+        """Raise Unavailable if a view lacks a server that may yet register again. Without files, compare with the saved copy."""
+        if self._confirmed:
+            if lacks_instance(view, self._view.values()) and await is_relisting(self._client, view.rev, timeout):
+                raise Unavailable(RELISTING)
+        elif self._saver is not None and await is_relisting(self._client, view.rev, timeout):
+            with contextlib.suppress(OSError, ValueError):  # an unusable copy has no servers to keep
+                if lacks_instance(view, (await self._saver.load(view._cluster)).files):
+                    raise Unavailable(RELISTING)
 
     def _withdraw_copy(self) -> None:
         """Delete the saved copy, since it may have files that are hidden now."""

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"regexp"
 
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/proto"
@@ -58,6 +59,18 @@ func (d *dialer) presentSecret(ctx context.Context, cn *conn, secret string) (er
 // differs if an older or newer secret was presented instead.
 type login struct{ secret, inPlaceOf string }
 
+// generatedSecret matches a user's secret as "doozer user" makes it.
+var generatedSecret = regexp.MustCompile(`^[^/:]+:[A-Z2-7]{26,}$`)
+
+// printableUser returns the name of the login's user for a message, or "". Any other secret with a colon may
+// be one of the cluster, whose beginning must not be shown. l may be nil.
+func (l *login) printableUser() string {
+	if l == nil || !generatedSecret.MatchString(l.secret) {
+		return ""
+	}
+	return l.user()
+}
+
 // presentSecret logs in with secret. After a success, knowsSecret(inPlaceOf) is true.
 func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := newCall(proto.Request_ACCESS)
@@ -75,7 +88,7 @@ func (c *conn) presentSecret(ctx context.Context, secret, inPlaceOf string) erro
 	refused, ok := r.err.(*Error)
 	if ok && refused.Is(ErrPermission) {
 		wrong := *refused
-		wrong.wrongSecret, wrong.root = true, string(r.value)
+		wrong.wrongSecret, wrong.root, wrong.user = true, string(r.value), next.printableUser()
 		return &wrong
 	}
 	if r.err != nil {

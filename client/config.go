@@ -159,12 +159,13 @@ type Config struct {
 	// Log receives records of events that no call returns: a connection is made or lost, a registration
 	// is drained or has an unusable address, a mirror starts with its saved copy.
 	//
-	// Default: routine events are dropped. Events that need a person, such as a directory in place of a
-	// glob or a start with a saved copy, go to slog.Default(), each of them once.
+	// Default: routine events are dropped. Events that need a person, such as a refused registration
+	// or a start with a saved copy, go to slog.Default(), each of them once.
 	Log *slog.Logger
 
-	mistakes *mistakeLog // set by withDefaults
-	noSecret error       // why WithEnv has found no secret
+	mistakes *mistakeLog          // set by withDefaults
+	loaded   func() loadedSecrets // what WithEnv and WithFile have read, or nil; fmt cannot look into a function
+	noSecret error                // why WithEnv has found no secret
 }
 
 func (cfg Config) withDefaults() Config {
@@ -175,12 +176,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.SessionLabel = ProcessLabel(os.Args[0])
 	}
 	cfg.MaxBackoff = cmp.Or(max(cfg.MaxBackoff, 0), DefaultMaxBackoff)
-	if cfg.mistakes == nil {
-		cfg.mistakes = &mistakeLog{log: cfg.Log}
-		cfg.mistakes.checkUnit("Config.Keepalive", cfg.Keepalive)
-		cfg.mistakes.checkUnit("Config.MaxBackoff", cfg.MaxBackoff)
-		cfg.mistakes.checkLimitUnit("Config.GiveUp", cfg.GiveUp)
-	}
+	cfg.mistakes = &mistakeLog{log: cfg.Log}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return cfg
 }
@@ -200,12 +196,16 @@ func ProcessLabel(program string) string {
 // DOOZER_ROSECRET, OldSecret from the variable of the same secret with _OLD, and TLS from
 // DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. A secret can also be in a file, which is named by
 // its variable with _FILE added, as in DOOZER_USER_FILE. If that file cannot be read, or all users
-// of the machine can read it, Dial returns the error. Only WithEnv, FromEnv and DialEnv use the
-// environment.
+// of the machine can read it, Dial returns the error. Only WithEnv, FromEnv, OpenEnv and DialEnv
+// use the environment. The secrets stay out of the exported fields: see [Config.Revealed].
 //
 // Blanks, newlines and quotes around a value are ignored, because some programs that set variables
 // keep them.
 func (cfg Config) WithEnv(getenv func(key string) string) Config {
+	return cfg.Revealed().withEnv(getenv).hideLoaded(cfg)
+}
+
+func (cfg Config) withEnv(getenv func(key string) string) Config {
 	if cfg.Secret == "" {
 		var before string
 		cfg.Secret, before, cfg.noSecret = secretenv.Presented(getenv)
@@ -235,19 +235,19 @@ func (cfg Config) DialEnv(ctx context.Context) (*Client, error) {
 
 // FromEnv returns the configuration and the address that [OpenEnv] and [DialEnv] would use.
 func (cfg Config) FromEnv() (_ Config, uri string, err error) {
-	ownSecret := cfg.Secret != ""
-	cfg = cfg.WithEnv(os.Getenv)
+	given, ownSecret := cfg, cfg.Revealed().Secret != ""
+	cfg = cfg.Revealed().withEnv(os.Getenv)
 	uri, f, err := clientfile.Given{
 		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "",
 		Getenv: os.Getenv, Variables: os.Environ(),
 	}.Choose()
 	if err != nil {
-		return cfg, "", err
+		return given, "", err
 	}
 	if f != nil {
 		cfg = cfg.withClientFile(f, ownSecret)
 	}
-	return cfg, uri, nil
+	return cfg.hideLoaded(given), uri, nil
 }
 
 // DialFile connects with a client file, which has the addresses of a cluster, its CA and a secret.
@@ -262,13 +262,15 @@ func DialFile(ctx context.Context, path string) (*Client, error) {
 
 // WithFile sets TLS.CA from a client file, and Secret if that is empty. It also returns the address
 // for [Config.Open] or [Config.Dial]. It refuses a file that all users of the machine can
-// read. The file can be replaced while the client runs: see Config.ClientFile.
+// read. The file can be replaced while the client runs: see Config.ClientFile. The secret stays out of the
+// exported fields: see [Config.Revealed].
 func (cfg Config) WithFile(path string) (_ Config, uri string, err error) {
 	f, err := clientfile.Read(path)
 	if err != nil {
 		return cfg, "", err
 	}
-	return cfg.withClientFile(f, cfg.Secret != ""), f.Addr(), nil
+	plain := cfg.Revealed()
+	return plain.withClientFile(f, plain.Secret != "").hideLoaded(cfg), f.Addr(), nil
 }
 
 func (cfg Config) withClientFile(f *clientfile.File, keepSecret bool) Config {

@@ -422,6 +422,9 @@ func (c *conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 		} else {
 			r = newReply(a)
 		}
+		if refusal, ok := r.err.(*Error); ok && refusal.Is(ErrPermission) {
+			refusal.user = c.login.Load().printableUser()
+		}
 		cluster.noteFile(r.path, r.rev)
 		p.takeReply(r)
 	}

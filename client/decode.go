@@ -42,15 +42,14 @@ var (
 )
 
 // decode sets *v from the files below dir. Fields without a file keep their value.
-func decode(view *View, dir string, v any, log *mistakeLog) error {
-	d := decoder{view: view, log: log}
+func decode(view *View, dir string, v any) error {
+	d := decoder{view: view}
 	d.decodeNode(strings.TrimSuffix(dir, "/"), reflect.ValueOf(v).Elem())
 	return errors.Join(d.errs...)
 }
 
 type decoder struct {
 	view *View
-	log  *mistakeLog
 	errs []error
 }
 
@@ -101,54 +100,67 @@ func copyPointee(v reflect.Value) reflect.Value {
 	return p
 }
 
+// decodeFields sets the fields of the struct v from the directory at path.
 func (d *decoder) decodeFields(path string, v reflect.Value) {
+	spare := slices.DeleteFunc(d.view.namesIn(path), func(name string) bool { return hasFieldFor(v.Type(), name) })
+	d.decodeFieldsWith(path, v, spare)
+}
+
+// decodeFieldsWith is decodeFields. spare has the names in the directory that no field has exactly.
+func (d *decoder) decodeFieldsWith(path string, v reflect.Value, spare []string) {
 	for field := range v.Type().Fields() {
 		name, required, ok := fieldName(field)
-		d.checkTag(field)
+		if ok && name == "" {
+			d.decodeFieldsWith(path, v.FieldByIndex(field.Index), spare)
+			continue
+		}
+
+		others := otherNamesFor(field, spare)
 		switch {
+		case len(others) == 0, ok && d.exists(path+"/"+name):
 		case !ok:
-			d.checkIgnored(path, v.Type(), field)
-		case name == "":
-			d.decodeFields(path, v.FieldByIndex(field.Index))
-		case !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)):
-			if d.checkIgnored(path, v.Type(), field); required {
-				d.addError(path+"/"+name, 0, errMissing)
-			}
+			d.addError(path+"/"+others[0], 0,
+				fmt.Errorf(`the field %s is not exported: export it, or give it the tag doozer:"-"`, field.Name))
+		case len(others) > 1:
+			d.addError(path+"/"+others[0], 0, fmt.Errorf("%s is also a name for the field %s", others[1], field.Name))
+			continue
+		default:
+			name = others[0]
+		}
+		if ok && !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)) && required {
+			d.addError(path+"/"+name, 0, errMissing)
 		}
 	}
 }
 
-// checkTag warns of an option in a field's tag that has no effect.
-func (d *decoder) checkTag(field reflect.StructField) {
-	if _, option, _ := strings.Cut(field.Tag.Get("doozer"), ","); option != "" && option != "required" {
-		d.log.warnOnce(`the only option of the tag doozer is "required"`, "field", field.Name, "option", option)
-	}
+// exists reports whether there is a file or a directory at path.
+func (d *decoder) exists(path string) bool {
+	_, isFile := d.view.find(path)
+	return isFile || len(d.view.namesIn(path)) > 0
 }
 
-// checkIgnored warns if a field of the struct type t has got no value, although the directory at path has
-// a file that seems to be meant for it: max_conns for MaxConns, the name in its JSON tag, or the name of a
-// field that is not exported.
-func (d *decoder) checkIgnored(path string, t reflect.Type, field reflect.StructField) {
-	if field.Tag.Get("doozer") == "-" {
-		return
+// otherNamesFor returns those of the names that are meant for a field without a name in its tag doozer: the
+// name in its tag json, and spellings such as max_conns and max-conns for MaxConns.
+func otherNamesFor(field reflect.StructField, names []string) (meant []string) {
+	if tag, _, _ := strings.Cut(field.Tag.Get("doozer"), ","); tag != "" || field.Name == "_" {
+		return nil
 	}
 	jsonName, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-	for _, name := range d.view.namesIn(path) {
-		isMeant := name == jsonName || strings.EqualFold(separators.Replace(name), separators.Replace(field.Name))
-		if isMeant && !hasFieldFor(t, name) {
-			d.log.warnOnce("a file is ignored, because no exported field has its name in lower case or in a tag",
-				"path", path+"/"+name, "field", field.Name, "try", fmt.Sprintf("doozer:%q", name))
+	for _, name := range names {
+		if name == jsonName && name != "-" || strings.EqualFold(separators.Replace(name), separators.Replace(field.Name)) {
+			meant = append(meant, name)
 		}
 	}
+	return meant
 }
 
 // separators removes the characters between the words of a name.
 var separators = strings.NewReplacer("-", "", "_", "")
 
-// hasFieldFor reports whether a field of a struct type reads the file with a name.
+// hasFieldFor reports whether a field of a struct type has exactly a name.
 func hasFieldFor(t reflect.Type, name string) bool {
 	for field := range t.Fields() {
-		if read, _, ok := fieldName(field); ok && read == name {
+		if read, _, ok := fieldName(field); ok && (read == name || read == "" && hasFieldFor(field.Type, name)) {
 			return true
 		}
 	}
@@ -233,6 +245,9 @@ func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
 		for field := range t.Fields() {
 			if _, _, ok := fieldName(field); !ok {
 				continue
+			}
+			if _, option, _ := strings.Cut(field.Tag.Get("doozer"), ","); option != "" && option != "required" {
+				return fmt.Errorf(`%s: the only option of the tag doozer is "required", not %q`, field.Name, option)
 			}
 			if err := checkType(field.Type, seen); err != nil {
 				return fmt.Errorf("%s: %w", field.Name, err)

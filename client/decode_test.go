@@ -16,14 +16,14 @@ func TestLoadLeavesDefaultsAlone(t *testing.T) {
 	var def config
 	def.N.SetInt64(5)
 	none := Loaded[config]{Value: def}
-	first, err := decodeView(viewOf("/app/n", "7"), "/app", none, def, quiet)
+	first, err := decodeView(viewOf("/app/n", "7"), "/app", none, def)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "7", first.Value.N.String())
-	second, err := decodeView(viewOf("/app/n", "9"), "/app", first, def, quiet)
+	second, err := decodeView(viewOf("/app/n", "9"), "/app", first, def)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "9", second.Value.N.String())
 	assert.Equal(t, "7", first.Value.N.String(), "a value that was given out has changed")
-	third, err := decodeView(viewOf("/app/other", ""), "/app", second, def, quiet)
+	third, err := decodeView(viewOf("/app/other", ""), "/app", second, def)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "5", third.Value.N.String(), "the default has changed")
 }
@@ -34,7 +34,7 @@ type region struct{ Region string }
 // fields are.
 func TestLoadEmbeddedUnexported(t *testing.T) {
 	var got struct{ region }
-	assert.Equal(t, nil, decode(viewOf("/app/region", "eu"), "/app", &got, quiet))
+	assert.Equal(t, nil, decode(viewOf("/app/region", "eu"), "/app", &got))
 	assert.Equal(t, "eu", got.Region)
 }
 
@@ -46,7 +46,7 @@ func TestLoadInterfaceIsRefused(t *testing.T) {
 	assert.NotEqual(t, nil, err)
 	defer func() { assert.Equal(t, nil, recover()) }()
 	var got config
-	_ = decode(viewOf("/app/t", "x"), "/app", &got, quiet)
+	_ = decode(viewOf("/app/t", "x"), "/app", &got)
 }
 
 type endless *endless
@@ -64,14 +64,14 @@ func (s *shade) UnmarshalText(b []byte) error { *s = shade(len(b)); return nil }
 // A slice whose elements read themselves from texts has a file for each, whatever they are made of.
 func TestLoadSliceOfTexts(t *testing.T) {
 	var got struct{ Shades []shade }
-	assert.Equal(t, nil, decode(viewOf("/app/shades/a", "x", "/app/shades/b", "yy"), "/app", &got, quiet))
+	assert.Equal(t, nil, decode(viewOf("/app/shades/a", "x", "/app/shades/b", "yy"), "/app", &got))
 	assert.Equal(t, []shade{1, 2}, got.Shades)
 }
 
 // Two names that stand for one key are an error, not an entry less.
 func TestLoadKeysCollide(t *testing.T) {
 	var got struct{ M map[int]string }
-	err := decode(viewOf("/app/m/1", "one", "/app/m/01", "other"), "/app", &got, quiet)
+	err := decode(viewOf("/app/m/1", "one", "/app/m/01", "other"), "/app", &got)
 	assert.NotEqual(t, nil, err)
 }
 
@@ -116,9 +116,28 @@ func TestLoadMapOfText(t *testing.T) {
 	}
 	def := config{F: flags{"old": true}, P: big.NewInt(5)}
 	got := def
-	assert.Equal(t, nil, decode(viewOf("/app/f", "new\n", "/app/p", "7"), "/app", &got, quiet))
+	assert.Equal(t, nil, decode(viewOf("/app/f", "new\n", "/app/p", "7"), "/app", &got))
 	assert.Equal(t, flags{"new": true}, got.F)
 	assert.Equal(t, flags{"old": true}, def.F)
 	assert.Equal(t, "7", got.P.String())
 	assert.Equal(t, "5", def.P.String())
+}
+
+func TestDecodeOtherSpellings(t *testing.T) {
+	type Embedded struct{ RequireTLS bool }
+	type settings struct {
+		Embedded
+		MaxConns int `doozer:",required"`
+		Size     int `json:"pool,omitempty"`
+		Exact    int
+		IdleTime int `doozer:"idle"`
+		Taken    int `json:"exact"`
+	}
+	var got settings
+	assert.Equal(t, nil, decode(viewOf("/app/max_conns", "1", "/app/require-tls", "true", "/app/pool", "2",
+		"/app/exact", "3", "/app/EXACT", "4", "/app/idle_time", "5"), "/app", &got))
+	assert.Equal(t, settings{Embedded: Embedded{true}, MaxConns: 1, Size: 2, Exact: 3}, got)
+
+	err := decode(viewOf("/app/max_conns", "1", "/app/max-conns", "2"), "/app", &got)
+	assert.Equal(t, "/app/max-conns: max_conns is also a name for the field MaxConns", err.Error())
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,12 @@ func (cfg Config) prepareConns(ctx context.Context, uri string) (*connManager, e
 		return nil, cfg.noSecret
 	}
 
-	cfg = cfg.withDefaults()
+	cfg = cfg.Revealed().withDefaults()
+	err = cmp.Or(checkUnit("Config.Keepalive", cfg.Keepalive), checkUnit("Config.MaxBackoff", cfg.MaxBackoff),
+		checkLimitUnit("Config.GiveUp", cfg.GiveUp))
+	if err != nil {
+		return nil, err
+	}
 	if cfg.SessionLease != 0 {
 		if err := proto.CheckSessionLease(cfg.SessionLease); err != nil {
 			return nil, err

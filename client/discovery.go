@@ -175,12 +175,14 @@ type instanceParser struct {
 
 func newInstanceParser() *instanceParser { return &instanceParser{isFirst: true} }
 
-// parseView is the MirrorCheck of a Discovery. It accepts every state.
+// parseView is the MirrorCheck of a Discovery. It rejects only a first state in which the service is a file.
 func (p *instanceParser) parseView(ctx context.Context, view *View) (instanceLists, error) {
 	m := view.mirror
 	if p.isFirst && view.saved.IsZero() {
 		p.isFirst = false
-		m.client.checkEmptyDir(ctx, path.Dir(m.glob), view)
+		if err := m.client.checkEmptyDir(ctx, path.Dir(m.glob), view); err != nil {
+			return instanceLists{}, err
+		}
 	}
 
 	files := make(map[string]parsedInstance, view.Len())

@@ -1,7 +1,7 @@
 // Package client is the Go client of Doozer, a highly available, consistent store for small,
 // important data.
 //
-//	c, err := client.Dial(ctx, "127.0.0.1:8046")
+//	c, err := client.Open("127.0.0.1:8046")
 //	rev, err := c.Set(ctx, "/message", client.Missing, []byte("hello"))
 //	value, rev, err := c.Get(ctx, "/message")
 //
@@ -11,7 +11,8 @@
 //
 // # One way for each job
 //
-//   - Connect in production, with TLS and a user: [DialFile]
+//   - Connect in production, with TLS and a user: [OpenEnv]
+//   - Start while the cluster is down: [Client.WithCopy], [Client.RegisterInBackground]
 //   - Read, write and delete a file: [Client.Get], [Client.Set], [Client.Del]
 //   - Read many files: [Client.Walk]
 //   - Write many files, or only under a condition: [Client.Commit]
@@ -108,8 +109,8 @@
 //   - A watch continues where it was. Every change arrives once and in order. See [Client.Watch]
 //     for the exceptions.
 //
-// Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Dial] fails if no
-// node answers. While its only address is silent, it tries until shortly before its deadline, or for
+// Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Open] waits for no node.
+// [Dial] fails if no node answers. While its only address is silent, it tries until shortly before its deadline, or for
 // 5 s without one. With Config.Patient it waits for the cluster instead. A client with Config.Pinned
 // uses a single connection: when that ends, all calls and watches return [ErrLost].
 //
@@ -141,7 +142,7 @@
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
 // if only the current state matters. Discover, Follow and Observe use mirrors.
-// [Config.SavedMirror] keeps a copy in a file, so that a program can start while the cluster is
+// [Client.WithCopy] keeps a copy in a file, so that a program can start while the cluster is
 // down.
 //
 // # Sessions, locks and elections
@@ -167,8 +168,8 @@
 // is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
 // then also matches [ErrUnreachable]. The client keeps trying, and Access can set another secret.
 //
-// The packages fmt and log/slog print a [Config] or a [URI] without its secrets, unless it is in an
-// unexported field. The JSON of a URI keeps the secret, also as a part of a logged struct.
+// The packages fmt and log/slog print a [Config] or a [URI] without its secrets, unless the program has set
+// them itself, and prints an unexported field of that type. The JSON of a URI keeps the secret, also as a part of a logged struct.
 //
 // A client file has the addresses, the CA and a secret. It can be replaced while the program runs,
 // and a denied request is then repeated with the new secret: see Config.ClientFile.
@@ -182,8 +183,8 @@
 //
 // Each call ends with its context. The client then sends a CANCEL, and the node does not answer.
 //
-// A watch, a mirror and a Discovery last as long as the context that they were opened with. A client, a
-// session, a lock and a registration outlive theirs, and last until Close or Unlock.
+// A watch lasts as long as the context that it was opened with. A client, a mirror, a Discovery, a session,
+// a lock and a registration outlive theirs, and last until Close or Unlock.
 //
 // The calls that release something still work when their context has ended, as after SIGTERM: Close of
 // a session or a registration, Drain, Unlock, Resign, and the release of a barrier. They then try for
@@ -192,8 +193,8 @@
 //
 // # Warnings
 //
-// Some mistakes cannot be errors, such as a duration without its unit, or a read of a mirror that has
-// ended. The client reports each of them once, to Config.Log or else to slog.Default().
+// Some events need a person although no call fails, such as a refused registration, or a start with a
+// saved copy. The client reports each of them once, to Config.Log or else to slog.Default().
 //
 // # Errors
 //
@@ -249,7 +250,7 @@ package client
 //
 // Reading order, for changes to this package:
 //
-//   - client.go, config.go, errors.go: the client, its settings and its errors.
+//   - client.go, open.go, config.go, errors.go: the client, its settings and its errors.
 //   - verbs.go, request.go, call.go: one request, from the method to the answer, with its retries.
 //   - call_attempts.go, conn_late.go, conn_stamp.go: a call that is late, or has lost its answer.
 //   - conn.go, stream.go: one connection, and streamed answers.
@@ -259,7 +260,7 @@ package client
 //   - distance.go: the RTT of a node.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
-//   - file_list.go, view.go, *mirror.go, load.go, decode.go, discovery.go: local caches, built on watches.
+//   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery.go: local caches.
 //   - session*.go, clock_*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.
 //   - cleanup.go, mistakes.go: releases after the end of a context, and warnings for the caller.

@@ -51,25 +51,28 @@ func (e *Election) Campaign(ctx context.Context, s *Session, value []byte) (*Lea
 // candidate, and there is no leader while such a file is first in the queue.
 func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	l, _, err := e.readLeader(ctx, isTooLate)
+	if err == nil {
+		err = e.checkPath(ctx, l)
+	}
 	if err != nil {
 		return l, e.wrapError(err)
 	}
-	e.checkPath(ctx, l)
 	return l, nil
 }
 
-// checkPath warns if an election has no leader because its path is wrong.
-func (e *Election) checkPath(ctx context.Context, l Leader) {
+// checkPath returns an error if an election has no leader because its path is wrong.
+func (e *Election) checkPath(ctx context.Context, l Leader) error {
 	c := e.client
-	if l.Token != 0 || !c.conns.cfg.mistakes.shouldCheck(ctx, "election", e.path) {
-		return
+	if l.Token != 0 {
+		return nil
 	}
 	if _, rev, err := c.Stat(ctx, e.path, Local()); !hasWildcard(e.path) && (err != nil || rev == Missing) {
-		return // an election without candidates has no directory
+		return nil // an election without candidates has no directory
 	}
 	if view, err := c.readFiles(ctx, placeIn(e.path, 0)); err == nil {
-		c.checkEmptyDir(ctx, e.path, view)
+		return c.checkEmptyDir(ctx, e.path, view)
 	}
+	return nil
 }
 
 // Observe returns the current leader, and then each new one, as an iterator. It returns a Leader
@@ -80,7 +83,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 		last := Leader{Token: -1}
 		now, head, err := e.readLeader(ctx, isTooLate)
 		if err == nil {
-			e.checkPath(ctx, now)
+			err = e.checkPath(ctx, now)
 		}
 		for err == nil {
 			if (now.Token != last.Token || now.Path != last.Path) && !yield(now, nil) {

@@ -15,8 +15,9 @@ type Error struct {
 	Reason proto.Reason // the cause, if the code has several; often empty
 	Detail string       // more information for people; often empty
 
-	at          int64 // the revision that the node sent with its refusal: see FirstKept and FailedAt
-	wrongSecret bool  // the node refused the secret itself, not just the request
+	at          int64  // the revision that the node sent with its refusal: see FirstKept and FailedAt
+	user        string // the user that was denied, or ""
+	wrongSecret bool   // the node refused the secret itself, not just the request
 	// root is the id that the refusing cluster had before any recovery. It is set only if wrongSecret is
 	// true, and is "" if unknown.
 	root string
@@ -104,6 +105,8 @@ func (e *Error) Error() string {
 		return text
 	case e.Is(ErrValueTooLarge):
 		return e.Detail + " (2 MiB at most)"
+	case e.user != "":
+		return e.Detail + " for the user " + e.user
 	case e.Code == proto.Response_OTHER:
 		return e.Detail
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -167,10 +166,12 @@ func ExampleClient_Settle() {
 }
 
 // The program starts with the files of its last run if the cluster is down.
-func ExampleConfig_SavedMirror() {
+func ExampleClient_WithCopy() {
 	ctx := context.Background()
-	saved := client.SavedCopy{File: "/var/lib/shop/config.json"}
-	m, err := client.Config{}.WithEnv(os.Getenv).SavedMirror(ctx, "10.0.0.1,10.0.0.2,10.0.0.3", "/config/**", saved)
+	c, err := client.OpenEnv()
+	check(err)
+	defer c.Close()
+	m, err := c.WithCopy(client.SavedCopy{File: "/var/lib/shop/config.json"}).Mirror(ctx, "/config/**")
 	check(err)
 	defer m.Close()
 

@@ -30,9 +30,12 @@ type Loaded[T any] struct {
 // # Fields
 //
 // A field is read from the file or directory with its name in lower case, or with the name in its
-// tag ("-" skips the field). If there is none, the field keeps its value from def, or is an error
-// if its tag says required. Files without a field are ignored. The fields of an embedded struct
-// without a tag belong to the outer struct.
+// tag ("-" skips the field). A field without a name in that tag also accepts the name in its tag json, and
+// any spelling that differs in case, "_" and "-": MaxConns reads maxconns, or else max_conns or max-conns.
+// Two such other names are an error, and so is a file for an unexported field.
+//
+// If there is no file, the field keeps its value from def, or is an error if its tag says required. Files
+// without a field are ignored. The fields of an embedded struct without a tag belong to the outer struct.
 //
 // # Values
 //
@@ -64,7 +67,7 @@ func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], 
 	if err != nil {
 		return Loaded[T]{Value: def}, fmt.Errorf("load %s: %w", dir, err)
 	}
-	return decodeView(view, dir, Loaded[T]{Value: def}, def, c.conns.cfg.mistakes)
+	return decodeView(view, dir, Loaded[T]{Value: def}, def)
 }
 
 // Follow returns the same as [Load], and again after each change, as an iterator. The changes of a
@@ -103,7 +106,7 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 				yield(good, fmt.Errorf("load %s: %w", dir, err))
 				return
 			}
-			next, err := decodeView(view, dir, good, def, c.conns.cfg.mistakes)
+			next, err := decodeView(view, dir, good, def)
 			if !yield(next, err) {
 				return
 			}
@@ -123,7 +126,7 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 // After an invalid change, the mirror keeps the last valid settings. With [Client.WithCopy], the
 // program also starts while the cluster is down.
 func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
-	return func(_ context.Context, view *View) (T, error) {
+	return func(ctx context.Context, view *View) (T, error) {
 		m := view.mirror
 		if m == nil {
 			return def, errors.New("decode: the view is not from a mirror")
@@ -136,7 +139,13 @@ func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
 			return def, err
 		}
 
-		loaded, err := decodeView(view, dir, Loaded[T]{Value: def}, def, m.mistakes)
+		// Nothing would repeat the check after a failed read, so only a file that was found counts.
+		if view.saved.IsZero() {
+			if withFile, err := m.client.withFileAt(ctx, view, dir); err == nil {
+				view = withFile
+			}
+		}
+		loaded, err := decodeView(view, dir, Loaded[T]{Value: def}, def)
 		if err == nil && validate != nil {
 			err = validate(loaded.Value)
 		}
@@ -161,9 +170,9 @@ func (c *Client) withFileAt(ctx context.Context, view *View, dir string) (*View,
 }
 
 // decodeView decodes a view into a T. If that fails, it returns the last good value.
-func decodeView[T any](view *View, dir string, good Loaded[T], def T, log *mistakeLog) (Loaded[T], error) {
+func decodeView[T any](view *View, dir string, good Loaded[T], def T) (Loaded[T], error) {
 	value := def
-	if err := decode(view, dir, &value, log); err != nil {
+	if err := decode(view, dir, &value); err != nil {
 		return good, fmt.Errorf("load %s: %w", dir, err)
 	}
 	return Loaded[T]{Value: value, Rev: view.rev}, nil

@@ -54,9 +54,6 @@ func viewOf(files ...string) *View {
 	return v
 }
 
-// quiet drops the warnings of the decoder.
-var quiet = &mistakeLog{log: slog.New(slog.DiscardHandler)}
-
 func TestDecode(t *testing.T) {
 	v := viewOf(
 		"/app/addr", "10.0.0.1\n", "/app/tcp-port", " 80\n", "/app/small", "-128", "/app/mask", "0xff",
@@ -70,7 +67,7 @@ func TestDecode(t *testing.T) {
 	got := testConfig{Self: "as it was", hidden: "too", Limits: map[string]int{"old": 1}}
 	got.DB.Host = "default"
 	defaults := got.Limits
-	assert.Equal(t, nil, decode(v, "/app", &got, quiet))
+	assert.Equal(t, nil, decode(v, "/app", &got))
 	exp := testConfig{
 		Addr: "10.0.0.1", Port: 80, Small: -128, Mask: 255, Ratio: 2.5, On: true, Timeout: 90 * time.Second,
 		Since: time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), Raw: []byte("raw\n"), IP: netip.MustParseAddr("::1"),
@@ -84,7 +81,7 @@ func TestDecode(t *testing.T) {
 	assert.Equal(t, map[string]int{"old": 1}, defaults)
 
 	var root map[string]map[string]string
-	assert.Equal(t, nil, decode(viewOf("/a/b", "c", "/d/e", "f"), "/", &root, quiet))
+	assert.Equal(t, nil, decode(viewOf("/a/b", "c", "/d/e", "f"), "/", &root))
 	assert.Equal(t, map[string]map[string]string{"a": {"b": "c"}, "d": {"e": "f"}}, root)
 }
 
@@ -113,7 +110,7 @@ func TestDecodeTextAsSaved(t *testing.T) {
 		var v values
 		raw := form("raw")
 		err := decode(viewOf("/addr", form("10.0.0.1:80"), "/port", form("80"), "/since", form("2026-11-24T00:00:00Z"),
-			"/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v, quiet)
+			"/raw", raw, "/data", "\x08\x00\x12\x00\xff"), "/", &v)
 		assert.Equal(t, nil, err)
 		assert.Equal(t,
 			values{
@@ -131,7 +128,7 @@ func TestDecodeErrors(t *testing.T) {
 	v := viewOf("/app/addr/x", "", "/app/tcp-port", "eighty", "/app/small", "128", "/app/db", "a file",
 		"/app/limits/a", "many", "/app/byport/a/name", "", "/app/since", "yesterday", "/app/on", "perhaps")
 	var got testConfig
-	err := decode(v, "/app", &got, quiet)
+	err := decode(v, "/app", &got)
 	assert.Equal(t, `/app/addr: a directory is here, where a file is expected
 /app/tcp-port (revision 3): "eighty" is not a valid int: invalid syntax
 /app/small (revision 5): "128" is not a valid int8: value out of range

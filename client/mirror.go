@@ -200,7 +200,7 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 		}
 		w, err := m.acceptedWatchAfter(ctx, view)
 		if err == nil {
-			if view.Len() == 0 {
+			if view.Len() == 0 && m.check == nil { // Discover and Decode have an error for this
 				m.client.checkGlob(ctx, m.glob)
 			}
 			return view, w, nil

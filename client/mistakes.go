@@ -10,12 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/store"
 )
 
-// This file finds the mistakes of a program that cannot be errors, because released programs with these
-// mistakes have to keep working.
+// This file finds the mistakes of a program. Most are errors. A mistake is only a warning if the result of
+// the call is right nevertheless.
 
 // maxRemembered bounds a firstTimes. So a client makes at most that many extra requests to look for
 // mistakes, and a process prints at most that many warnings without Config.Log.
@@ -89,27 +88,21 @@ func (l *mistakeLog) shouldCheck(ctx context.Context, kind, argument string) boo
 	return l.logger().Enabled(ctx, slog.LevelWarn) && l.checked.isFirst(kind+argument)
 }
 
-// checkUnit warns of a duration that was probably written without its unit, such as 5 for 5 s.
-func (l *mistakeLog) checkUnit(name string, d time.Duration) {
+// checkUnit returns an error for a duration that was probably written without its unit, such as 5 for 5 s.
+func checkUnit(name string, d time.Duration) error {
 	if d > 0 && d < time.Millisecond {
-		l.warnOnce("a duration is below a millisecond, so it probably lacks its unit, such as time.Second",
-			"name", name, "value", d)
+		return fmt.Errorf("%s is %v, which is below a millisecond: it probably lacks its unit, such as time.Second", name, d)
 	}
+	return nil
 }
 
 // checkLimitUnit is checkUnit for a time limit whose zero selects a default. time.Nanosecond is the
 // usual way to turn such a wait off.
-func (l *mistakeLog) checkLimitUnit(name string, d time.Duration) {
-	if d != time.Nanosecond {
-		l.checkUnit(name, d)
+func checkLimitUnit(name string, d time.Duration) error {
+	if d == time.Nanosecond {
+		return nil
 	}
-}
-
-// checkInstanceID warns of an id that puts an instance below the directory that its callers read.
-func (l *mistakeLog) checkInstanceID(service, id string) {
-	if strings.HasPrefix(strings.TrimSuffix(service, "/"), services.DefaultDir+"/") && strings.Contains(id, "/") {
-		l.warnOfKind("an id has a slash, so it is no instance of its service", "service", service, "id", id)
-	}
+	return checkUnit(name, d)
 }
 
 // checkGlob warns if a glob selects the files below a file, and so can match none. opts are those of the
@@ -124,25 +117,37 @@ func (c *Client) checkGlob(ctx context.Context, glob string, opts ...ReadOption)
 	}
 }
 
-// checkEmptyDir warns if the path of a service, an election or a barrier is wrong. The caller has found
-// no file directly in dir at the revision of view, and would take that for an empty list.
-func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) {
-	log := c.conns.cfg.mistakes
-	if view.Len() > 0 || view.rev == 0 || !log.shouldCheck(ctx, "dir", dir) {
-		return
+// checkEmptyDir returns an error if dir cannot be the path of a service, an election or a barrier. The
+// caller has found no file directly in dir at the revision of view, and would take that for an empty list.
+// For a directory with only subdirectories that is right, so it only causes a warning.
+func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) error {
+	if view.Len() > 0 || view.rev == 0 {
+		return nil
 	}
-	const msg = "the path of a service, an election or a barrier must be the directory with its files"
 	if hasWildcard(dir) {
-		log.warnOnce(msg, "path", dir, "is", "a glob")
-		return
+		return fmt.Errorf("%w: it is a glob: name the directory", ErrBadPath)
 	}
 	switch entries, rev, err := c.Stat(ctx, dir, view.readOption()); {
 	case err != nil:
 	case rev > 0:
-		log.warnFirst(dir, msg, "path", dir, "is", "a file") // the key of checkGlob, for the same mistake
+		return fmt.Errorf("%w: %s is a file", ErrNotDir, dir)
 	case rev == Dir && entries > 0:
-		log.warnOnce(msg, "path", dir, "is", "a directory with only subdirectories")
+		c.conns.cfg.mistakes.warnOnce("the directory of a service, an election or a barrier has only subdirectories",
+			"path", dir)
 	}
+	return nil
+}
+
+// fullPath returns the path that a name without a leading slash has in the directory of the mirror's glob.
+// m may be nil.
+func (m *Mirror) fullPath(name string) string {
+	switch {
+	case m == nil || !m.heals || strings.HasPrefix(name, "/"):
+		return name
+	case m.isDir.Load():
+		return strings.TrimSuffix(m.glob, "/") + "/" + name
+	}
+	return strings.TrimSuffix(m.pattern.Dir(), "/") + "/" + name
 }
 
 // checkCovered warns if the program looks for a path that the mirror can never have.

@@ -70,9 +70,12 @@ var slips = map[string]slip{
 	"Mirror below a file": {"file=/file", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Mirror(ctx, "/file/**"))
 	}},
-	"Mirror.Get of a relative name": {"glob=/flags/** path=pay", func(ctx context.Context, c *Client) error {
+	"Mirror.Get outside its glob": {"glob=/flags/** path=/pay", func(ctx context.Context, c *Client) error {
 		m, err := c.Mirror(ctx, "/flags/**")
-		m.Get("pay")
+		if _, ok := m.Get("pay"); !ok {
+			return errors.New("a relative name is not found")
+		}
+		m.Get("/pay")
 		return err
 	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
@@ -87,13 +90,13 @@ var slips = map[string]slip{
 	"Services of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
 		return firstStep(c.Services(ctx, "/services"))
 	}},
-	"Services of a glob": {`is="a glob"`, func(ctx context.Context, c *Client) error {
+	"Services of a glob": {"it is a glob", func(ctx context.Context, c *Client) error {
 		return firstStep(c.Services(ctx, "/services/web/*"))
 	}},
 	"Discover of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services"))
 	}},
-	"Discover of an instance": {"file=/services/web/a", func(ctx context.Context, c *Client) error {
+	"Discover of an instance": {"/services/web/a is a file", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services/web/a"))
 	}},
 	"Discover of a glob": {"name a service", func(ctx context.Context, c *Client) error {
@@ -105,13 +108,13 @@ var slips = map[string]slip{
 	"Discover finds an unusable value": {"all addresses", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services/bad"))
 	}},
-	"Leader of a file": {`is="a file"`, func(ctx context.Context, c *Client) error {
+	"Leader of a file": {"/file is a file", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Election("/file").Leader(ctx))
 	}},
-	"Observe of a glob": {`is="a glob"`, func(ctx context.Context, c *Client) error {
+	"Observe of a glob": {"it is a glob", func(ctx context.Context, c *Client) error {
 		return firstStep(c.Election("/flags/*").Observe(ctx))
 	}},
-	"Barrier at a file": {`is="a file"`, func(ctx context.Context, c *Client) error {
+	"Barrier at a file": {"/file is a file", func(ctx context.Context, c *Client) error {
 		return c.Barrier("/file").Wait(ctx)
 	}},
 
@@ -124,8 +127,7 @@ var slips = map[string]slip{
 		return errors.Join(err, r.Close(ctx))
 	}},
 	"Register an id with a slash": {"has a slash", func(ctx context.Context, c *Client) error {
-		r, err := c.Register(ctx, "/services/new", "eu/a", []byte("10.0.0.1:80"))
-		return errors.Join(err, r.Close(ctx))
+		return errorOf(c.Register(ctx, "/services/new", "eu/a", []byte("10.0.0.1:80")))
 	}},
 	"Register one id twice": {"another process has registered", func(ctx context.Context, c *Client) error {
 		first, _ := c.Register(ctx, "/services/new", "a", []byte("10.0.0.1:80"))
@@ -142,8 +144,10 @@ var slips = map[string]slip{
 	}},
 	"health check without a unit": {"HealthCheck.Timeout", func(ctx context.Context, c *Client) error {
 		check := HealthCheck{Run: func(context.Context) error { return nil }, Timeout: 3}
-		r, err := c.RegisterChecked(ctx, "/services/new", "a", []byte("10.0.0.1:80"), check)
-		return errors.Join(err, r.Close(ctx))
+		return errorOf(c.RegisterChecked(ctx, "/services/new", "a", []byte("10.0.0.1:80"), check))
+	}},
+	"Config without a unit": {"Config.MaxBackoff is 5ns", func(_ context.Context, c *Client) error {
+		return errorOf(Config{MaxBackoff: 5}.Open(c.Addr()))
 	}},
 	"SetFor without a unit": {"600ns", func(ctx context.Context, c *Client) error {
 		return errorOf(c.SetFor(ctx, "/ttl", Clobber, nil, 600))
@@ -159,13 +163,13 @@ var slips = map[string]slip{
 		return c.Close()
 	}},
 
-	"Load without a tag": loadSlip[struct{ MaxConns int }](`path=/app/max_conns`),
-	"Load with a tag for JSON": loadSlip[struct {
-		Size int `json:"pool"`
-	}](`path=/app/pool`),
+	"Load into an unexported field": loadSlip[struct{ pool int }]("pool is not exported"),
+	"Decode of a file": {"a file is here", func(ctx context.Context, c *Client) error {
+		return errorOf(NewCheckedMirror(ctx, c, "/file/**", Decode(struct{ Pool int }{}, nil)))
+	}},
 	"Load with a misspelt option": loadSlip[struct {
 		Pool int `doozer:",requird"`
-	}](`option=requird`),
+	}](`not "requird"`),
 	"Decode of a glob with one star": {`"/**" added`, func(ctx context.Context, c *Client) error {
 		return errorOf(NewCheckedMirror(ctx, c, "/app/*", Decode(struct{ Pool int }{}, nil)))
 	}},
@@ -258,7 +262,7 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		require.Value(s.Lock(ctx, "/locks/a"))(t)
 		r := require.Value(c.Register(ctx, "/services/web", "a", []byte("10.0.0.1:80")))(t)
 		m.Get("/flags/missing")
-		Config{GiveUp: time.Nanosecond}.withDefaults()
+		assert.Equal(t, nil, checkLimitUnit("GiveUp", time.Nanosecond))
 		closed.Close()
 		closed.Get("/missing")
 
@@ -299,13 +303,12 @@ func TestConfigLogGetsMistakes(t *testing.T) {
 	takeLog := captureDefaultLog(t)
 	var own strings.Builder
 	virtual.Run(t, func(t *testing.T) {
-		cfg := Config{Log: slog.New(slog.NewTextHandler(&own, nil)), MaxBackoff: 5}
+		cfg := Config{Log: slog.New(slog.NewTextHandler(&own, nil))}
 		c := dialClient(t, cfg, startSlipNode(t))
 		require.Value(c.Mirror(t.Context(), "/file/*"))(t)
 		c.Close()
 	})
 	assert.T(t, strings.Contains(own.String(), "file=/file"), own.String())
-	assert.T(t, strings.Contains(own.String(), "name=Config.MaxBackoff value=5ns"), own.String())
 	assert.Equal(t, "", takeLog())
 }
 

@@ -93,7 +93,7 @@ func TestFromEnv(t *testing.T) {
 	t.Setenv("DOOZER_URI", "10.0.0.1:8046")
 	t.Setenv("DOOZER_RWSECRET", "rw")
 	cfg, uri, err := Config{Patient: true}.FromEnv()
-	assert.Equal(t, []any{nil, "10.0.0.1:8046", "rw", true}, []any{err, uri, cfg.Secret, cfg.Patient})
+	assert.Equal(t, []any{nil, "10.0.0.1:8046", "rw", true}, []any{err, uri, cfg.Revealed().Secret, cfg.Patient})
 
 	file := filepath.Join(t.TempDir(), "web.client")
 	t.Setenv("DOOZER_URI", "")
@@ -113,12 +113,12 @@ func TestFromEnv(t *testing.T) {
 func TestWithEnv(t *testing.T) {
 	env := map[string]string{"DOOZER_BOOT_URI": "names", "DOOZER_RWSECRET": "rw", "DOOZER_ROSECRET": "ro"}
 	getenv := func(key string) string { return env[key] }
-	cfg := Config{}.WithEnv(getenv)
+	cfg := Config{}.WithEnv(getenv).Revealed()
 	assert.Equal(t, "names rw", cfg.Boot+" "+cfg.Secret)
-	cfg = Config{Boot: "b", Secret: "s"}.WithEnv(getenv)
+	cfg = Config{Boot: "b", Secret: "s"}.WithEnv(getenv).Revealed()
 	assert.Equal(t, "b s", cfg.Boot+" "+cfg.Secret)
 	env["DOOZER_RWSECRET"] = "rw\r"
-	assert.Equal(t, "rw", Config{}.WithEnv(getenv).Secret)
+	assert.Equal(t, "rw", Config{}.WithEnv(getenv).Revealed().Secret)
 	delete(env, "DOOZER_RWSECRET")
-	assert.Equal(t, "ro", Config{}.WithEnv(getenv).Secret)
+	assert.Equal(t, "ro", Config{}.WithEnv(getenv).Revealed().Secret)
 }

@@ -204,3 +204,20 @@ func TestCallsOfOpenedClient(t *testing.T) {
 		assert.T(t, errors.Is(err, ErrWrongSecret), err)
 	})
 }
+
+func TestDenialNamesPathAndUser(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s, generated := newShop(t, ""), strings.Repeat("A", 26)
+		s.secret = require.Value(rights.NewSecret("1", generated))(t)
+		s.setRules("read /shop/title")
+		_, _, err := dialClient(t, Config{Secret: "web:" + generated}, s.addr).Get(t.Context(), "/shop/db/host")
+		assert.Equal(t, "get /shop/db/host: permission denied for the user web", err.Error())
+
+		cfg := s.config()
+		_, err = cfg.Dial(t.Context(), s.addr) // this could be a secret of the cluster
+		assert.Equal(t, "access: permission denied", err.Error())
+		cfg.Secret = "web:" + strings.Repeat("B", 26)
+		_, err = cfg.Dial(t.Context(), s.addr)
+		assert.Equal(t, "access: permission denied for the user web", err.Error())
+	})
+}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -25,9 +26,45 @@ func (cfg Config) GoString() string { return goSyntax(cfg.redacted()) }
 func (cfg Config) LogValue() slog.Value { return slog.StringValue(cfg.String()) }
 
 func (cfg Config) redacted() redactedConfig {
+	cfg = cfg.Revealed()
 	cfg.Secret, cfg.OldSecret = redact.Secret(cfg.Secret), redact.Secret(cfg.OldSecret)
 	cfg.Boot = redact.Address(cfg.Boot)
 	return redactedConfig(cfg)
+}
+
+// loadedSecrets has the values of a Config's fields that came from the environment or a client file, and
+// contain a secret.
+type loadedSecrets struct{ secret, oldSecret, boot string }
+
+// Revealed returns cfg with the secrets that WithEnv, FromEnv or WithFile have loaded in the fields Secret,
+// OldSecret and Boot. Those functions keep them elsewhere, because fmt prints the fields of a Config that is
+// an unexported field itself. A client needs no such call: it uses a loaded value if the field is empty.
+func (cfg Config) Revealed() Config {
+	if cfg.loaded == nil {
+		return cfg
+	}
+	loaded := cfg.loaded()
+	if cfg.Secret == "" {
+		cfg.Secret, cfg.OldSecret = loaded.secret, cmp.Or(cfg.OldSecret, loaded.oldSecret)
+	}
+	cfg.Boot, cfg.loaded = cmp.Or(cfg.Boot, loaded.boot), nil
+	return cfg
+}
+
+// hideLoaded undoes Revealed for the secrets that the program has not put into the fields of given.
+func (cfg Config) hideLoaded(given Config) Config {
+	var loaded loadedSecrets
+	if cfg.Secret != given.Secret {
+		loaded.secret, cfg.Secret = cfg.Secret, ""
+	}
+	if cfg.OldSecret != given.OldSecret {
+		loaded.oldSecret, cfg.OldSecret = cfg.OldSecret, ""
+	}
+	if cfg.Boot != given.Boot && cfg.Boot != redact.Address(cfg.Boot) {
+		loaded.boot, cfg.Boot = cfg.Boot, ""
+	}
+	cfg.loaded = func() loadedSecrets { return loaded }
+	return cfg
 }
 
 // String returns the fields as the verb %+v prints them, with "…" in place of the secret. The result

@@ -42,6 +42,14 @@ func TestSettingsHideSecrets(t *testing.T) {
 	assert.Equal(t, nil, os.WriteFile(path, []byte("nodes = a:1\ntls = false\nsecret = "+printedSecret+"\n"), 0o600))
 	cfg, _, err := Config{Boot: address}.WithFile(path)
 	assert.Equal(t, nil, err)
+	type service struct{ doozer Config } // fmt calls no methods of an unexported field
+	fromFile, _, err := Config{}.WithFile(path)
+	assert.Equal(t, nil, err)
+	fromEnv := Config{}.WithEnv(func(key string) string {
+		return map[string]string{"DOOZER_RWSECRET": printedSecret, "DOOZER_BOOT_URI": address}[key]
+	})
+	assertHidesSecret(t, service{fromFile}, service{fromEnv}, service{fromFile.WithEnv(os.Getenv)})
+	assert.Equal(t, printedSecret+address, fromFile.Revealed().Secret+fromEnv.Revealed().Boot)
 	cfg.OldSecret = printedSecret
 	u, err := ParseURI(address)
 	assert.Equal(t, nil, err)

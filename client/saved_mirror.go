@@ -89,13 +89,15 @@ func (cfg Config) startSavedMirror(
 
 // startWithCopy starts a mirror that has a saved copy. It returns when the mirror has a view.
 func (m *Mirror) startWithCopy(ctx context.Context, saved SavedCopy) error {
+	if err := checkLimitUnit("SavedCopy.Wait", saved.Wait); err != nil {
+		return err
+	}
 	conns := m.client.conns
 	source := savedcopy.Source{Addresses: conns.copies.addrs, Glob: m.glob, User: userOf(*conns.dialer.secret.Load())}
 	file, err := savedcopy.Open(saved.File, source)
 	if err != nil {
 		return err
 	}
-	m.mistakes.checkLimitUnit("SavedCopy.Wait", saved.Wait)
 	k := &copyKeeper{
 		mirror: m, file: file, awaitsValid: saved.AwaitValid, begun: time.Now(),
 		live: make(chan struct{}), failed: make(chan struct{}, 1), wake: make(chan struct{}, 1),

@@ -2,7 +2,9 @@ package client
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -40,11 +42,13 @@ func (cfg Config) RegisterInBackground(
 	return r, nil
 }
 
-// checkInstance returns the error with which any node would refuse a registration's file.
-func checkInstance(path string, value []byte) error {
-	switch {
+// checkInstance returns an error if no node would accept a registration's file, or no caller would find it.
+func checkInstance(service, id string, value []byte) error {
+	switch path := service + "/" + id; {
 	case store.CheckPath(path) != nil:
 		return explainBadPath(ErrBadPath, path, false)
+	case strings.Contains(id, "/") && strings.HasPrefix(service, services.DefaultDir+"/"):
+		return fmt.Errorf("%w: the id has a slash, so it would be no instance of its service", ErrBadPath)
 	case len(value) > proto.MaxValue:
 		return ErrValueTooLarge
 	}

@@ -90,17 +90,15 @@ func (c *Client) register(
 
 // newRegistration returns a registration that has not written anything yet.
 func (c *Client) newRegistration(service, id string, value []byte, check HealthCheck) (*Registration, error) {
-	log := c.conns.cfg.mistakes
 	service = services.Dir(service)
-	log.checkInstanceID(service, id)
-	log.checkUnit("HealthCheck.Interval", check.Interval)
-	log.checkUnit("HealthCheck.Timeout", check.Timeout)
 	path := service + "/" + id
-	if err := checkInstance(path, value); err != nil {
+	err := cmp.Or(checkInstance(service, id, value),
+		checkUnit("HealthCheck.Interval", check.Interval), checkUnit("HealthCheck.Timeout", check.Timeout))
+	if err != nil {
 		return nil, fmt.Errorf("register %s: %w", path, err)
 	}
 	r := &Registration{
-		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: log,
+		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: c.conns.cfg.mistakes,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
@@ -267,9 +265,8 @@ func (r *Registration) Close(ctx context.Context) error {
 // ctx limits the wait only if it ends during the call. So the context that SIGTERM has ended gets a
 // whole drain.
 func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
-	r.mistakes.checkUnit("the wait of Drain", wait)
 	hasEnded := ctx.Err() != nil
-	err := r.Close(ctx)
+	err := cmp.Or(r.Close(ctx), checkUnit("the wait of Drain", wait))
 	if hasEnded {
 		ctx = context.WithoutCancel(ctx)
 	}
@@ -458,12 +455,15 @@ func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Servi
 		}
 		defer m.Close()
 		m.listsService.Store(true)
+		isFirst := true
 		for v, err := range m.Views(ctx) {
+			if err == nil && isFirst {
+				isFirst, err = false, c.checkEmptyDir(ctx, service, v)
+			}
 			if err != nil {
 				yield(nil, fmt.Errorf("services %s: %w", service, err))
 				return
 			}
-			c.checkEmptyDir(ctx, service, v)
 			var all []Service
 			for f := range v.All() {
 				all = append(all, Service{strings.TrimPrefix(f.Path, service+"/"), f.Value, f.Rev})

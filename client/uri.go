@@ -36,7 +36,7 @@ func ParseURI(s string) (*URI, error) { return Config{}.ParseURI(s) }
 // Boot is set.
 func (cfg Config) ParseURI(s string) (*URI, error) {
 	u, err := parseURI(s)
-	if err == nil && len(u.Addrs) == 0 && cfg.Boot == "" {
+	if err == nil && len(u.Addrs) == 0 && cfg.Revealed().Boot == "" {
 		err = ErrNoBoot
 	}
 	if err != nil {

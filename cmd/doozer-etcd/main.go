@@ -348,7 +348,7 @@ func (opt *options) clientConfig(log *slog.Logger) client.Config {
 	if opt.parent != nil {
 		return opt.parent.clientConfig(log)
 	}
-	return opt.file.Apply(client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv))
+	return opt.file.Apply(client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv).Revealed())
 }
 
 // secrets returns the secret that this program presents to the cluster, and during a rotation the

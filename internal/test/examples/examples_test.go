@@ -40,7 +40,7 @@ func TestMaster(t *testing.T) {
 func TestSavedMirror(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	s.alsoAwaited = []string{"ls web.copy"}
+	s.alsoAwaited = []string{"ls web.copy", "curl -s 127.0.0.1:8091"}
 	s.follow(examples + "saved/transcript.txt")
 }
 

@@ -156,7 +156,7 @@ func (inv *Invocation) WithTimeLimit() (context.Context, context.CancelFunc) {
 func (inv *Invocation) ClientConfig(wait bool) client.Config {
 	cfg := inv.Config
 	cfg.Pinned, cfg.TLS, cfg.Keepalive = inv.Local, inv.TLS, inv.Timeouts.Keepalive
-	cfg = cfg.WithEnv(os.Getenv)
+	cfg = cfg.WithEnv(os.Getenv).Revealed()
 	if !wait {
 		cfg.GiveUp, cfg.OneCluster = cli.GiveUp, true
 	}

@@ -40,7 +40,7 @@ func main() {
 
 func run(ctx context.Context) error {
 	// The client logs lost connections and invalid settings to standard error.
-	c, err := client.Config{Log: slog.Default()}.DialEnv(ctx)
+	c, err := client.Config{Log: slog.Default()}.OpenEnv()
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func run(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		return err
 	}

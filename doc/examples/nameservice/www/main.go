@@ -45,12 +45,12 @@ func run(id, addr string) error {
 
 	// The entry belongs to a session. The client renews it in the background, and replaces it if it
 	// is lost. After a crash of this process, the cluster deletes the entry one lease later.
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	entry, err := c.Register(ctx, "/services/www", id, []byte(l.Addr().String()))
+	entry, err := c.RegisterInBackground("/services/www", id, []byte(l.Addr().String()), client.HealthCheck{})
 	if err != nil {
 		return err
 	}

@@ -17,15 +17,15 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	cfg, addr, err := client.Config{Patient: true}.WithFile("web.client")
+	c, err := client.OpenFile("web.client")
 	if err != nil {
 		return err
 	}
-	m, err := cfg.SavedMirror(ctx, addr, "/web/**", client.SavedCopy{File: "web.copy"})
+	defer c.Close()
+	m, err := c.WithCopy(client.SavedCopy{File: "web.copy"}).Mirror(ctx, "/web/**")
 	if err != nil {
 		return err
 	}
-	defer m.Close()
 	for view, err := range m.Views(ctx) {
 		if err != nil {
 			return err

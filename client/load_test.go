@@ -34,7 +34,7 @@ type testConfig struct {
 	Spare   *struct{ Host string }
 	Tree    *leaf
 	Self    string `doozer:"-"`
-	hidden  string // of no concern to anyone else
+	hidden  string `doozer:"-"` // of no concern to anyone else
 	Shared
 }
 

@@ -105,7 +105,7 @@ func TestFromEnv(t *testing.T) {
 	content := "nodes = 10.0.0.2:8046\ntls = false\nsecret = of-the-file\n"
 	assert.Equal(t, nil, os.WriteFile(file, []byte(content), 0o600))
 	cfg, uri, err = Config{}.FromEnv()
-	assert.Equal(t, []any{nil, "of-the-file"}, []any{err, cfg.Secret})
+	assert.Equal(t, []any{nil, "of-the-file"}, []any{err, cfg.Revealed().Secret})
 	assert.T(t, strings.Contains(uri, "10.0.0.2:8046"), uri)
 }
 

@@ -227,6 +227,7 @@ func runGoProgram(ctx context.Context, at fleetTarget, file string, tally *fleet
 	if err != nil {
 		return err
 	}
+	defer mirror.Close()
 	version := -1
 	for view, err := range mirror.Views(ctx) {
 		if err != nil {

@@ -247,6 +247,9 @@ func followMirror(n *growthNode, files int) (operation, error) {
 	}
 
 	m, err := n.Mirror(n.ctx, "/**")
+	if err == nil {
+		context.AfterFunc(n.ctx, m.Close)
+	}
 	return func(i int) error {
 		rev, err := n.Set(n.ctx, dirFile(scattered(i, files)), client.Clobber, nil)
 		if err == nil {

@@ -114,8 +114,11 @@ func clientCases() map[string]failoverCase {
 		"Client.Commit": unprepared(func(p *program) error {
 			return errorOf(p.c.Commit(p.ctx, new(Txn).Set(p.path, p.rev, nil)))
 		}),
-		"Client.Del":        unprepared(func(p *program) error { return p.c.Del(p.ctx, p.path, p.rev) }),
-		"Client.Entry":      unprepared(func(p *program) error { return errorOf(p.c.Entry(p.ctx, p.dir, 0)) }),
+		"Client.Del":   unprepared(func(p *program) error { return p.c.Del(p.ctx, p.path, p.rev) }),
+		"Client.Entry": unprepared(func(p *program) error { return errorOf(p.c.Entry(p.ctx, p.dir, 0)) }),
+		"Client.FindExposure": unprepared(func(p *program) error {
+			return errorOf(p.c.FindExposure(p.ctx, p.dir, maps.All(map[string]string{p.path: p.path + "2"})))
+		}),
 		"Client.Get":        unprepared(func(p *program) error { return thirdOf(p.c.Get(p.ctx, p.path)) }),
 		"Client.GetFile":    unprepared(func(p *program) error { return thirdOf(p.c.GetFile(p.ctx, p.path)) }),
 		"Client.Getdir":     unprepared(func(p *program) error { return firstError(p.c.Getdir(p.ctx, p.dir)) }),

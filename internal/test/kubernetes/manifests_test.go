@@ -40,17 +40,13 @@ func TestRenderedChartIsProtected(t *testing.T) {
 	}
 }
 
-// A rollout waits in the probe, unless the cluster is known to obey minReadySeconds.
+// A rollout waits in the probe, and never by minReadySeconds, in every version.
 // TestKubernetesVersion checks that with real controllers.
 func TestChartWaitsForNewAddresses(t *testing.T) {
 	const asArgoCD = "--api-versions apps/v1/StatefulSet --kube-version "
-	for flags, wait := range map[string]string{
-		"":                          "initialDelaySeconds: 35",
-		asArgoCD + "1.33.4-gke.100": "initialDelaySeconds: 35",
-		asArgoCD + "1.34.0-eks-1":   "minReadySeconds: 35",
-	} {
+	for _, flags := range []string{"", asArgoCD + "1.33.4-gke.100", asArgoCD + "1.37.0"} {
 		text := newOfflineTools(t).helm(renderChart + "--set etcd.enabled=true " + flags)
-		for _, want := range []string{`"/readyz?links&memory&etcd"`, wait, "preStop: {sleep: {seconds: 5}}"} {
+		for _, want := range []string{`"/readyz?links&memory&etcd"`, "initialDelaySeconds: 35", "preStop: {sleep: {seconds: 5}}"} {
 			assert.T(t, strings.Contains(text, want), flags, want)
 		}
 		assert.Equal(t, 1, strings.Count(text, "Seconds: 35"), flags)

@@ -66,14 +66,6 @@ volumes:
 {{- set $affinity "podAntiAffinity" $apart | toYaml -}}
 {{- end }}
 
-{{/*
-Not empty if the cluster is known to wait for minReadySeconds. Before 1.34, Kubernetes ignores that field with the
-policy Parallel. Without a cluster Helm assumes its own version, and lists no kinds among the APIs. Argo CD passes both.
-*/}}
-{{- define "doozer.obeysMinReadySeconds" -}}
-{{- if and (.Capabilities.APIVersions.Has "apps/v1/StatefulSet") (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) }}true{{ end -}}
-{{- end }}
-
 {{- define "doozer.container" -}}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

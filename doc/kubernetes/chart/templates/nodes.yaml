@@ -47,9 +47,6 @@ spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicaCount }}
   podManagementPolicy: Parallel  # a new cluster begins when all of its nodes are there
-  {{- if include "doozer.obeysMinReadySeconds" . }}
-  minReadySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
-  {{- end }}
   selector:
     matchLabels: {app: {{ $name }}}
   template:
@@ -135,9 +132,8 @@ spec:
           readinessProbe:
             {{- /* An upgrade that leaves too little memory, or breaks etcd's port, stops at the first pod. */}}
             httpGet: {path: "/readyz?links&memory{{ if $etcd }}&etcd{{ end }}", port: http, scheme: {{ include "doozer.scheme" . | upper }}}
-            {{- if not (include "doozer.obeysMinReadySeconds" .) }}
+            {{- /* minReadySeconds is no substitute: before 1.34, Kubernetes ignores it with the policy Parallel, and 1.37 deletes all old pods at once while it runs. */}}
             initialDelaySeconds: 35  # clients' DNS caches keep a pod's old address for 30 s
-            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:  # patient, because a restart does not help a node that lacks processor time

@@ -72,3 +72,15 @@ func TestPackageHasAllPages(t *testing.T) {
 		return nil
 	}))
 }
+
+// systemd never retries a service that has reached its limit of starts, and counts the starts that another unit causes.
+func TestServicesHaveNoStartLimit(t *testing.T) {
+	units, err := filepath.Glob("*/*.service")
+	assert.T(t, err == nil && len(units) >= 4, units, err)
+	for _, unit := range units {
+		text, err := os.ReadFile(unit)
+		assert.Equal(t, nil, err)
+		section, _, _ := strings.Cut(string(text), "[Service]")
+		assert.T(t, strings.Contains(section, "\nStartLimitIntervalSec=0\n"), unit)
+	}
+}

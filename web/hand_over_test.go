@@ -5,15 +5,18 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
@@ -98,4 +101,35 @@ func TestCountRenewals(t *testing.T) {
 	assert.Equal(t, []bool{true, false, false}, []bool{once(), twice(), thrice()})
 	w.del(ctl.Sessions + "/s")
 	assert.Equal(t, []bool{true, true, true}, []bool{once(), twice(), thrice()})
+}
+
+// The scripts renew every 2 s, and always return to this node.
+func TestScriptsDelayHandOverByFewSeconds(t *testing.T) {
+	const scripts, period = 300, 2 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		w := newWriter(t, store.Config{})
+		s, l := serveOnPipes(t, Config{Store: w.Store, Node: lone{w}})
+		dial := func(context.Context, string, string) (net.Conn, error) { return l.dial(), nil }
+
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		for i := range scripts {
+			w.set(fmt.Sprint(ctl.Sessions, "/s", i), "")
+			running.Go(func() {
+				c := &http.Client{Transport: &http.Transport{DialContext: dial}}
+				defer c.CloseIdleConnections()
+				for pause := period * time.Duration(i) / scripts; wait.Sleep(ctx, pause); pause = period {
+					got := callBy(t, c.Do, "PUT", fmt.Sprint("http://localhost/v1/sessions/s", i), "")
+					assert.Equal(t, http.StatusOK, got.status, got.body)
+				}
+			})
+		}
+		time.Sleep(2 * period)
+
+		begun := time.Now()
+		turns := s.limits.HandOver.Run(ctx, time.Minute)
+		assert.T(t, turns >= scripts/2 && time.Since(begun) <= 2*period, turns, time.Since(begun))
+	})
 }

@@ -29,7 +29,12 @@ func (rq *request) moveRenewals(v store.View, session string) error {
 	}
 
 	renewals := 1
-	if rq.r.Header.Get(leaseHeader) == "" || time.Since(api.RenewedAt(v, session)) > api.LeaseOf(v, session)/2 {
+	switch {
+	case rq.r.Header.Get(leaseHeader) == "":
+		// The time until a script's next renewal says nothing about the load of the machines. So its place is
+		// free as soon as this renewal is committed.
+		refusal = nil
+	case time.Since(api.RenewedAt(v, session)) > api.LeaseOf(v, session)/2:
 		refusal, renewals = nil, 2
 	}
 	if !handOver.TakeTurn(c, countRenewals(rq.cfg.Store, session, renewals)) {

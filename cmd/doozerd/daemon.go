@@ -16,7 +16,6 @@ import (
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/heap"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
@@ -199,7 +198,7 @@ func (d *daemon) nodeStarted(s peer.Started) {
 	}
 
 	d.tasks.Go(func() {
-		if wait.ForChange(ctx, s.Joined, 0) {
+		if d.service.awaitJoin(ctx, s.Joined) {
 			d.cfg.Log.Info("doozerd serves",
 				slices.Concat([]any{"addr", s.Addr, "web", d.page.url(), "cluster", s.Cluster, "node", s.ID,
 					"version", d.cfg.Version, "access", d.cfg.Secrets.String()}, d.room, roleAttrs(ctx, s.Local))...)

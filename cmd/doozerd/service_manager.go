@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,6 +92,17 @@ func (m *serviceManager) keepAlive(ctx context.Context) {
 	for ; m.watchdog > 0 && ctx.Err() == nil; wait.Sleep(ctx, m.watchdog/4) {
 		m.sendState(notify.Alive)
 	}
+}
+
+// awaitJoin keeps the program alive until the node has its place in the cluster, which can take any time. It
+// returns false if ctx ends first.
+func (m *serviceManager) awaitJoin(ctx context.Context, joined <-chan struct{}) bool {
+	var pings sync.WaitGroup
+	defer pings.Wait()
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	pings.Go(func() { m.keepAlive(waiting) })
+	return wait.ForChange(ctx, joined, 0)
 }
 
 // reportWait reports what the node waits for.

@@ -51,7 +51,11 @@ func TestTellsServiceManager(t *testing.T) {
 			new(testcluster.Output))
 	}()
 
-	assert.Equal(t, "READY=1", next())
+	first := next()
+	for first == "WATCHDOG=1" { // while the node joins
+		first = next()
+	}
+	assert.Equal(t, "READY=1", first)
 	line := next()
 	assert.T(t, strings.HasPrefix(line, "STATUS=well: 1 member works (fault tolerance needs 3); ") &&
 		strings.Contains(line, ". This is a member of cluster local at 127.0.0.1:"), line)
@@ -128,6 +132,17 @@ func TestTellsNoLies(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A node that has given up its cluster may wait for its place in the next one for longer than the watchdog does.
+func TestIsAliveWhileJoining(t *testing.T) {
+	next := heardBy(t)
+	m := &serviceManager{log: slog.New(slog.DiscardHandler), watchdog: 20 * time.Millisecond}
+	joined, result := make(chan struct{}), make(chan bool)
+	go func() { result <- m.awaitJoin(t.Context(), joined) }()
+	assert.Equal(t, []string{"WATCHDOG=1", "WATCHDOG=1"}, []string{next(), next()})
+	close(joined)
+	assert.T(t, <-result)
 }
 
 // unsavedNode is an up-to-date node whose journal has saved nothing yet, until saved is set.

@@ -15,7 +15,8 @@ def write(db: doozer.Client, form: str, path: str, rev: int, tree: int) -> None:
     elif form == "del":
         db.delete(path, rev=rev)
     else:
-        step = doozer.delete(path, rev) if form == "del step" else (doozer.put_persistent if form == "persistent step" else doozer.put)(path, "new", rev)
+        put = doozer.put_persistent if form == "persistent step" else doozer.put
+        step = doozer.delete(path, rev) if form == "del step" else put(path, "new", rev)
         filler = [doozer.check("/none", 0)] * (510 if form == "full transaction" else 0)
         db.commit(doozer.put(path + "-other", "new", tree), step, *filler)
 

@@ -152,7 +152,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a number for a name", lambda s: s.register(name=1), TypeError, "the name of a server"),
     ("a number for a value", lambda s: s.db.set("/port", 80), TypeError, "a value is"),
     ("a dict for a value", lambda s: s.register(value={"host": "a"}), TypeError, "a value is"),
-    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "has left the history (/new)"),
+    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "mismatch (/new)"),
     ("a ttl for durable", lambda s: s.db.set("/ttl", "", None, 60), TypeError, "durable is True or False"),
     ("a default for rev", lambda s: s.db.get("/new", "default"), DoozerError, "rev is"),
     ("a timeout for local", lambda s: s.db.get("/file", None, 5), TypeError, "local is True or False"),

@@ -16,11 +16,11 @@ import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOpt
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
 import { checkAddresses, checkGlob, checkSteps, isPlainObject, signalAfter, signalIn, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds } from "./slips.js";
-import { del, put, type Step } from "./steps.js";
+import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { commitSteps, compareAndWrite } from "./transaction.js";
 import { trusting } from "./transport.js";
-import { checkLifetime, checkOptions, compares, condition, decode, encode, type Value } from "./values.js";
+import { checkLifetime, checkOptions, decode, encode, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
 import { SeenChanges } from "./seen.js";
 import type { Progress } from "./resumer.js";
@@ -150,15 +150,8 @@ export class Client {
     checkOptions(options, "rev: 7");
     const signal = signalIn("set", options, "rev", "durable", "ttl");
     if (options.ttl !== undefined) checkLifetime(options.ttl);
-    let rev: number;
-    if (compares(options.rev)) {
-      const lifetime = options.ttl === undefined ? [] : [put(`/ctl/link${path}`, `for ${options.ttl}s`)];
-      rev = await compareAndWrite(this, path, [put(path, value, options.rev), ...lifetime], { durable: options.durable, signal });
-    } else {
-      const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
-      const more = { body: encode(value), headers: condition(options.rev), repeatable: false, signal };
-      rev = await revOf(await ask(this, "PUT", fileURL("/v1/files", path), query, more));
-    }
+    const query = { durable: options.durable ? 1 : undefined, ttl: options.ttl };
+    const rev = await compareAndWrite(this, path, options.rev, { method: "PUT", query, body: encode(value), repeatable: false, signal });
     this.seenChanges.note(rev, { path, rev });
     return rev;
   }
@@ -167,9 +160,7 @@ export class Client {
   async delete(path: string, options: { rev?: number } & CallOptions = {}): Promise<number> {
     checkOptions(options, "rev: 7");
     const signal = signalIn("delete", options, "rev");
-    if (compares(options.rev)) return compareAndWrite(this, path, [del(path, options.rev)], { signal });
-    const more = { headers: condition(options.rev), repeatable: false, signal };
-    return revOf(await ask(this, "DELETE", fileURL("/v1/files", path), {}, more));
+    return compareAndWrite(this, path, options.rev, { method: "DELETE", query: {}, repeatable: false, signal });
   }
 
   /** Does all steps at one revision, or none. `{ signal }` can follow the last step. */
@@ -382,5 +373,3 @@ async function* followUntil(client: Client, watchAfter: Client["watchAfter"], gl
     }
   }
 }
-
-const revOf = async (answer: Answer): Promise<number> => ((await answer.json()) as { rev: number }).rev;

@@ -10,11 +10,11 @@ import { awaitRelease, deleteSession } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { signalIn, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
-import { check, del, put, type Step } from "./steps.js";
+import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, queueTime } from "./timeouts.js";
 import { compareAndWrite } from "./transaction.js";
-import { compares, condition, decode, encode, valueIn, type Value } from "./values.js";
+import { decode, encode, valueIn, type Value } from "./values.js";
 import { readFiles } from "./walk.js";
 import { Claim, type Identity } from "./write.js";
 
@@ -272,14 +272,9 @@ export class Session<C extends Requester = WholeClient> {
     this.checkOpen();
     const signal = signalIn("session.set", options, "rev", "durable");
     const [rev, durable] = [options?.rev, options?.durable ? 1 : undefined];
-    const more = { body: encode(value), headers: condition(rev), repeatable: rev === undefined, signal };
+    const write = { query: { session: this.name, durable }, body: encode(value), repeatable: rev === undefined, signal };
     try {
-      if (compares(rev)) {
-        const steps = [this.check, put(path, value, rev), put(links + path, this.name)];
-        return await compareAndWrite(this.client, path, steps, { durable: options.durable, signal });
-      }
-      const answer = await ask(this.client, "PUT", fileURL("/v1/files", path), { session: this.name, durable }, more);
-      return ((await answer.json()) as { rev: number }).rev;
+      return await compareAndWrite(this.client, path, rev, { method: "PUT", ...write });
     } catch (why) {
       throw signal?.aborted ? why : await this.lossOr(why);
     }

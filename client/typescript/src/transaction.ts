@@ -1,14 +1,14 @@
-// Sends transactions, so that a compare-and-set also fails if its file was deleted.
+// Sends transactions and compare-and-sets, which fail if a file was written or deleted after their revision.
 //
-// A node notices only that a file was written after a revision, since a missing file has revision 0 there. So the client adds a guard: a
-// check that the file exists. If a guard fails, the history tells whether the file was deleted, or has been missing all along. In the second
-// case the transaction is sent once more, without that guard.
+// In a transaction, a node notices only the write, since a missing file has revision 0 there. So the client adds a guard: a check that the
+// file exists. If a guard fails, the history tells whether the file was deleted, or has been missing all along. In the second case the
+// transaction is sent once more, without that guard.
 import { ask, type Asking } from "./ask.js";
 import { withPath } from "./error_path.js";
-import { DoozerError, errorOf, NotFound, TooLate } from "./errors.js";
-import { checkPath, fileURL, revisionIn } from "./nodes.js";
+import { Denied, DoozerError, errorOf, Mismatch, TooLate } from "./errors.js";
+import { fileURL, type Query, revisionIn } from "./nodes.js";
 import { check, type Step } from "./steps.js";
-import { toBase64 } from "./values.js";
+import { condition, toBase64 } from "./values.js";
 
 // Guards are added while a transaction stays within these limits. They leave room for the values, and for the steps that a node adds.
 const maxSteps = 512;
@@ -17,34 +17,42 @@ const guardedPathBytes = 128 << 10;
 
 const deleted = "the file was deleted";
 const forgotten = "the file is missing, and the revision has left the history";
-const plainDetails: Record<string, string> = { REV_MISMATCH: "rev mismatch", ISDIR: "is a directory", NOTDIR: "not a directory" };
 
 /** How to send a transaction. */
 export interface Sending {
   repeatable: boolean;
-  durable?: boolean;
-  timeout?: number;
-  signal?: AbortSignal;
-  note?: Uint8Array;
+  timeout: number;
+  note?: Uint8Array | undefined;
 }
 
-/** Returns the indexes of the steps that need a guard. A check of the caller that requires the file makes one needless. */
-function stepsToGuard(steps: Step[]): number[] {
+/** The limits of the reads that follow a failed attempt. */
+type Limits = { timeout: number } | { signal: AbortSignal | undefined };
+
+/** A step that needs a guard, with its index in the transaction. */
+interface Guarded {
+  index: number;
+  path: string;
+  rev: number;
+}
+
+/** Returns the steps that need a guard. A check of the caller that requires the file makes one needless. */
+function stepsToGuard(steps: Step[]): Guarded[] {
   if (!Array.isArray(steps) || !steps.every((step) => typeof step?.path === "string")) return []; // The node says what is wrong.
   const required = new Set(steps.filter(({ op, rev }) => op === "check" && rev !== 0).map(({ path }) => path));
-  return steps.flatMap(({ op, path, rev }, i) => (["set", "set-persistent", "del"].includes(op) && rev > 0 && !required.has(path) ? [i] : []));
+  const changes = ["set", "set-persistent", "del"];
+  return steps.flatMap(({ op, path, rev }, index) => (changes.includes(op) && rev > 0 && !required.has(path) ? [{ index, path, rev }] : []));
 }
 
 /** Returns how many of the guards fit into the transaction, counted from the first. */
-function roomForGuards(steps: Step[], guarded: number[]): number {
+function roomForGuards(steps: Step[], guarded: Guarded[]): number {
   let [names, size] = [0, 0];
-  const add = ({ path }: Step) => {
+  const add = ({ path }: { path: string }) => {
     names += path.split("/").length - 1;
     size += path.length;
   };
   if (guarded.length > 0) steps.forEach(add);
-  for (const [n, i] of guarded.entries()) {
-    add(steps[i]!);
+  for (const [n, guard] of guarded.entries()) {
+    add(guard);
     if (steps.length + n >= maxSteps || names > guardedNames || size > guardedPathBytes) return n;
   }
   return guarded.length;
@@ -63,15 +71,15 @@ function stepError(steps: Step[], index: number, like: DoozerError, detail: stri
 }
 
 /** The result of one attempt: its revision, or the step whose guard has found no file, and the node's error. */
-type Attempt = number | { failed: number; why: DoozerError };
+type Attempt = number | { failed: Guarded; why: DoozerError };
 
 /** Sends the steps once, with guards for those in `guarded`. The guards for which there is no room are checked just before. */
-async function sendGuarded(client: Asking, steps: Step[], guarded: number[], { durable, note, ...more }: Sending): Promise<Attempt> {
+async function sendGuarded(client: Asking, steps: Step[], guarded: Guarded[], { note, ...more }: Sending): Promise<Attempt> {
   const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
-  const send = async (own: Step[], guards: number[]): Promise<Attempt> => {
-    const body = JSON.stringify({ steps: guards.length === 0 ? own : [...own, ...guards.map((i) => check(steps[i]!.path, -1))] });
+  const send = async (own: Step[], guards: Guarded[]): Promise<Attempt> => {
+    const body = JSON.stringify({ steps: guards.length === 0 ? own : [...own, ...guards.map(({ path }) => check(path, -1))] });
     try {
-      const answer = await ask(client, "POST", "/v1/txn", durable ? { durable: 1 } : {}, { ...more, body, headers });
+      const answer = await ask(client, "POST", "/v1/txn", {}, { ...more, body, headers });
       return ((await answer.json()) as { rev: number }).rev;
     } catch (why) {
       if (!(why instanceof DoozerError) || guards.length === 0) throw why;
@@ -79,7 +87,7 @@ async function sendGuarded(client: Asking, steps: Step[], guarded: number[], { d
       const failed = guards[step - own.length];
       if (failed === undefined) throw why;
       if (why.code === "REV_MISMATCH") return { failed, why };
-      throw stepError(steps, failed, why, detail);
+      throw stepError(steps, failed.index, why, detail);
     }
   };
 
@@ -88,8 +96,15 @@ async function sendGuarded(client: Asking, steps: Step[], guarded: number[], { d
   return typeof before === "number" ? send(steps, guarded.slice(0, room)) : before;
 }
 
+/** Returns the present revision of the tree, beyond which a read would wait, and that of a file, or 0. */
+async function readRevisions(client: Asking, path: string, more: Limits): Promise<{ now: number; found: number }> {
+  const answer = await ask(client, "GET", "/v1/walk", { glob: path, limit: 1 }, more);
+  const told = (await answer.json()) as { rev: number; files: { path: string; rev: number }[] };
+  return { now: told.rev, found: told.files.find((file) => file.path === path)?.rev ?? 0 };
+}
+
 /** Returns "" if the history proves that a path has had no file from `rev` until now. Otherwise explains why a missing file counts as changed. */
-async function findChange(client: Asking, path: string, rev: number, more: Pick<Sending, "timeout" | "signal">): Promise<string> {
+async function findChange(client: Asking, path: string, rev: number, more: Limits): Promise<string> {
   try {
     if (revisionIn(await ask(client, "GET", fileURL("/v1/files", path), { rev }, more)) !== undefined) return deleted;
   } catch (why) {
@@ -113,34 +128,48 @@ export async function commitSteps(client: Asking, steps: Step[], sending: Sendin
   const first = await sendGuarded(client, steps, guarded, sending);
   if (typeof first === "number") return first;
 
-  // A read of a future revision would wait. Look at the other files too, so that a transaction that creates many is sent only twice.
-  const more = { signal: sending.signal, ...(sending.timeout !== undefined && { timeout: sending.timeout }) };
-  const answer = await ask(client, "GET", "/v1/walk", { glob: steps[first.failed]!.path, limit: 1 }, more);
-  const now = ((await answer.json()) as { rev: number }).rev;
-  const kept: number[] = [];
-  for (const i of [first.failed, ...guarded.filter((other) => other !== first.failed)]) {
-    const detail = await findChange(client, steps[i]!.path, Math.min(steps[i]!.rev, now), more);
-    if (detail && i === first.failed) throw stepError(steps, i, first.why, detail);
-    if (detail) kept.push(i);
+  // Look at the other files too, so that a transaction that creates many is sent only twice.
+  const more = { timeout: sending.timeout };
+  const { now } = await readRevisions(client, first.failed.path, more);
+  const kept: Guarded[] = [];
+  for (const step of [first.failed, ...guarded.filter((other) => other !== first.failed)]) {
+    const detail = await findChange(client, step.path, Math.min(step.rev, now), more);
+    if (detail && step === first.failed) throw stepError(steps, step.index, first.why, detail);
+    if (detail) kept.push(step);
   }
   const second = await sendGuarded(client, steps, kept, sending);
   if (typeof second === "number") return second;
-  throw stepError(steps, second.failed, second.why, "the file is missing");
+  throw stepError(steps, second.failed.index, second.why, "the file is missing");
+}
+
+/** A PUT or DELETE of one file. */
+interface FileWrite {
+  method: "PUT" | "DELETE";
+  query: Query;
+  body?: Uint8Array;
+  repeatable: boolean;
+  signal: AbortSignal | undefined;
 }
 
 /**
- * Commits the steps of a compare-and-set of one file, for a caller that knows nothing about them. A first step that is a check requires the
- * file's session.
+ * Writes or deletes one file unless it has changed after `rev`, and returns the new revision. The request requires the exact revision of the
+ * file. If `rev` is one of the tree, it is sent again with the file's.
  */
-export async function compareAndWrite(client: Asking, path: string, steps: Step[], sending: Omit<Sending, "repeatable">): Promise<number> {
-  checkPath(path);
+export async function compareAndWrite(client: Asking, path: string, rev: number | undefined, { method, query, ...more }: FileWrite): Promise<number> {
+  const write = async (exact: number | undefined) => {
+    const answer = await ask(client, method, fileURL("/v1/files", path), query, { ...more, headers: condition(exact) });
+    return ((await answer.json()) as { rev: number }).rev;
+  };
   try {
-    return await commitSteps(client, steps, { ...sending, repeatable: false });
-  } catch (why) {
-    if (!(why instanceof DoozerError)) throw why;
-    const [step, detail] = cutStep(why);
-    if (step < 0) throw why;
-    if (steps[step]?.op === "check" && why.code === "REV_MISMATCH") throw new NotFound("there is no such session", "NOENT", 404);
-    throw withPath(errorOf(why.status, why.code, detail || (plainDetails[why.code] ?? ""), why.reason), { path: fileURL("/v1/files", path) });
+    return await write(rev);
+  } catch (mismatch) {
+    if (!(mismatch instanceof Mismatch) || rev === undefined || rev <= 0) throw mismatch;
+    const limits = { signal: more.signal };
+    const unlessDenied = (why: unknown): never => {
+      throw why instanceof Denied ? mismatch : why;
+    };
+    const { now, found } = await readRevisions(client, path, limits).catch(unlessDenied);
+    if (found >= rev || (found === 0 && (await findChange(client, path, Math.min(rev, now), limits).catch(unlessDenied)))) throw mismatch;
+    return write(found);
   }
 }

@@ -82,12 +82,6 @@ export function checkLifetime(ttl: number): void {
   }
 }
 
-/** Reports whether the option `rev` of a write is a real revision, and not 0 or -1. */
-export function compares(rev: number | undefined): boolean {
-  if (rev !== undefined) checkRev(rev);
-  return rev !== undefined && rev > 0;
-}
-
 /** Returns the headers that let a write succeed only for this revision of the file. */
 export function condition(rev: number | undefined): Record<string, string> {
   if (rev === undefined) return {};

@@ -149,10 +149,11 @@ func TestOneTransactionIsAllOrNothing(t *testing.T) {
 	assert.Equal(t, "/d/1 has changed meanwhile: nothing was written", fmt.Sprint(err))
 	assert.Equal(t, 511, c.values()["bad"])
 
-	before := c.Store.View().Applied()
 	rev, err := c.command(nil).BackToRev(t.Context(), dir, then)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, before+1, rev)
+	for f, err := range c.client.Walk(t.Context(), "/d/*") {
+		assert.Equal(t, []any{rev, nil}, []any{f.Rev, err})
+	}
 	assert.Equal(t, map[string]int{"good": 512}, c.values())
 
 	c.put(manyFiles(3, "/d", "bad"))
@@ -188,7 +189,7 @@ func TestRepeatedUndoContinues(t *testing.T) {
 				_, err := c.client.Commit(t.Context(), new(client.Txn).SetWithNote(path, client.Missing, []byte("x"), note))
 				assert.Equal(t, nil, err)
 			}
-			good, bad, writes = map[string]int{"old": 1}, good, n
+			good, bad, writes = map[string]int{"old": 1}, good, n+2 // the client checks each full part of deletions first
 		} else {
 			c.put(manyFiles(n, "/d", "x"))
 			_, err := c.client.Commit(t.Context(), new(client.Txn).DelRange(client.Range{Dir: "/d"}, client.Clobber))

@@ -11,23 +11,23 @@ import weakref
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from . import _transaction
 from ._attempts import Attempts
-from ._errors import DoozerError, NotFound, error_of
+from ._errors import NotFound, error_of
 from ._inbox import Budget
 from ._nodes import Nodes
-from ._request import Answer, Query, check_path, file_url
+from ._request import Answer, Query, file_url
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
 from ._slips import check_flag, check_steps, note_milliseconds
-from ._transaction import Step as Step
-from ._transaction import commit, without_step
-from ._values import ANY, Value, check_glob, check_rev, condition, decode, encode, glob_below, lifetime_text, value_in
+from ._values import ANY, Value, check_glob, condition, decode, encode, glob_below, lifetime_text, value_in
 from ._weak import WeakBag
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
-MAX_TTL = 366 * 86400  # seconds
 LONG_VALUE = 2048  # characters of base64 from which transaction_body copies them
+
+Step = _transaction.Step
 
 
 class File(NamedTuple):
@@ -119,12 +119,6 @@ def _has_long_value(step: Step) -> bool:
     return isinstance(text, str) and len(text) >= LONG_VALUE and text.isascii() and not any(map(text.__contains__, '"\\\r\n'))
 
 
-def _compares(rev: int) -> bool:
-    """Return whether rev is a real revision, and not MISSING or ANY."""
-    check_rev(rev)
-    return rev > 0
-
-
 class BaseClient:
     """The logic of Client and AsyncClient."""
 
@@ -198,50 +192,35 @@ class BaseClient:
     async def _set(self, path: str, value: Value, rev: int | None, durable: bool, ttl: float | None) -> int:
         check_flag("durable", durable)
         query: Query = {"durable": 1 if durable else None, "ttl": None if ttl is None else lifetime_text(ttl)}
-        if rev is not None and _compares(rev):
-            steps = [put(path, value, rev)]
-            if ttl is not None:
-                if not 1 <= ttl <= MAX_TTL:  # The node does not check a lifetime in a transaction.
-                    raise error_of(400, "OTHER", f"ttl: invalid TTL {ttl}s: use at least 1s and at most a year")
-                steps.append(put(f"/ctl/link{path}", f"for {query['ttl']}"))
-            written = await self._compare_and_write(path, steps, durable)
-        else:
-            url = file_url("/v1/files", path)
-            answer = await self._nodes.ask("PUT", url, query, encode(value), condition(rev), self.timeout, repeatable=False)
-            written = int(answer.json()["rev"])
+        written = await self._write_file("PUT", path, query, encode(value), rev)
         self._seen_changes.note(written, path, written)
         return written
 
     async def _delete(self, path: str, rev: int | None) -> int:
-        if rev is not None and _compares(rev):
-            return await self._compare_and_write(path, [delete(path, rev)], False)
+        return await self._write_file("DELETE", path, None, None, rev)
+
+    async def _write_file(self, method: str, path: str, query: Query | None, body: bytes | None, rev: int | None) -> int:
         url = file_url("/v1/files", path)
-        answer = await self._nodes.ask("DELETE", url, None, None, condition(rev), self.timeout, repeatable=False)
-        return int(answer.json()["rev"])
 
-    async def _compare_and_write(self, path: str, steps: Sequence[Step], durable: bool) -> int:
-        """Commit the steps of a compare-and-set of one file."""
-        check_path(path)
-        try:
-            return await self._send(steps, False, durable=durable)
-        except DoozerError as why:
-            if (plain := without_step(why, path)) is why:
-                raise
-            raise plain from None
+        async def write(exact: int | None) -> int:
+            answer = await self._nodes.ask(method, url, query, body, condition(exact), self.timeout, repeatable=False)
+            return int(answer.json()["rev"])
 
-    async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None, durable: bool = False) -> int:
+        return await _transaction.compare_and_write(self._nodes, write, path, rev, self.timeout)
+
+    async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
         check_steps(steps)
         note_milliseconds("timeout", timeout)
-        limit, query = timeout or self.timeout, {"durable": 1} if durable else None
+        limit = timeout or self.timeout
         headers = {"Content-Type": "application/json"}
         if isinstance(steps, NotedSteps):
             headers["Doozer-Note"] = base64.b64encode(steps.note).decode()
 
         async def post(sent: Sequence[Step]) -> int:
-            answer = await self._nodes.ask("POST", "/v1/txn", query, transaction_body(sent), headers, limit, repeatable)
+            answer = await self._nodes.ask("POST", "/v1/txn", None, transaction_body(sent), headers, limit, repeatable)
             return int(answer.json()["rev"])
 
-        return await commit(self._nodes, post, steps, limit)
+        return await _transaction.commit(self._nodes, post, steps, limit)
 
     async def _walk(self, glob: str, timeout: float | None = None) -> Walk:
         return (await self._walk_and_resolve(glob, timeout))[0]

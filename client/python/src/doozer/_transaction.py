@@ -1,7 +1,7 @@
-"""Sends transactions, so that a compare-and-set also fails if its file was deleted.
+"""Sends transactions and compare-and-sets, which fail if a file was written or deleted after their revision.
 
-A node notices only that a file was written after a revision, since a missing file has revision 0 there. So the client adds a guard: a check
-that the file exists. If a guard fails, the history tells whether the file was deleted, or has been missing all along. In the second case the
+In a transaction, a node notices only the write, since a missing file has revision 0 there. So the client adds a guard: a check that the
+file exists. If a guard fails, the history tells whether the file was deleted, or has been missing all along. In the second case the
 transaction is sent once more, without that guard.
 """
 
@@ -11,7 +11,7 @@ import re
 from collections.abc import Awaitable, Sequence
 from typing import Any, Callable
 
-from ._errors import DoozerError, Mismatch, NotFound, TooLate, error_of
+from ._errors import Denied, DoozerError, Mismatch, NotFound, TooLate, error_of
 from ._nodes import Nodes
 from ._request import file_url
 from ._values import ANY, MISSING
@@ -26,8 +26,6 @@ GUARDED_PATH_BYTES = 128 << 10
 
 DELETED = "the file was deleted"
 FORGOTTEN = "the file is missing, and the revision has left the history"
-
-_PLAIN_DETAILS = {"REV_MISMATCH": "rev mismatch", "ISDIR": "is a directory", "NOTDIR": "not a directory"}
 
 
 def steps_to_guard(steps: Sequence[Step]) -> list[int]:
@@ -54,30 +52,40 @@ def room_for_guards(steps: Sequence[Step], guarded: Sequence[int]) -> int:
     return len(guarded)
 
 
-def cut_step(error: DoozerError) -> tuple[int, str]:
-    """Return the index of the step that an error names, or -1, and the rest of its detail."""
-    found = re.match(r"step (\d+)(?:: |$)", error.detail)
-    return (int(found[1]) - 1, error.detail[found.end() :]) if found else (-1, error.detail)
-
-
-def without_step(error: DoozerError, path: str) -> DoozerError:
-    """Return the error of a transaction for a caller that has written one file, and knows nothing about the steps."""
-    step, detail = cut_step(error)
-    return error if step < 0 else _reworded(error, detail or _PLAIN_DETAILS.get(error.code, ""), path)
-
-
-def _reworded(error: DoozerError, detail: str, path: str) -> DoozerError:
-    other = error_of(error.status, error.code, detail, error.reason)
-    other._path = path
-    return other
+def _step_error(steps: Sequence[Step], index: int, like: DoozerError, detail: str) -> DoozerError:
+    """Return an error of the same kind as like, about the step with that index. detail may be empty."""
+    error = error_of(like.status, like.code, f"step {index + 1}: {detail}".removesuffix(": "), like.reason)
+    error._path = steps[index]["path"]
+    return error
 
 
 class _GuardFailed(Exception):
     """The guard of the step with that index has found no file."""
 
-    def __init__(self, index: int) -> None:
+    def __init__(self, index: int, error: Mismatch) -> None:
         super().__init__(index)
-        self.index = index
+        self.index, self.error = index, error
+
+
+async def compare_and_write(nodes: Nodes, write: Callable[[int | None], Awaitable[int]], path: str, rev: int | None, timeout: float) -> int:
+    """Write or delete one file unless it has changed after rev, and return the new revision.
+
+    write sends the request, which requires the exact revision of the file. If rev is one of the tree, it is called again with the file's.
+    """
+    try:
+        return await write(rev)
+    except Mismatch as why:
+        if rev is None or rev <= 0:
+            raise
+        mismatch = why
+    try:
+        now, found = await _read_revisions(nodes, path, timeout)
+        has_changed = found >= rev or (found == MISSING and await _find_change(nodes, path, min(rev, now), timeout))
+    except Denied:
+        has_changed = True
+    if has_changed:
+        raise mismatch
+    return await write(found)
 
 
 async def commit(nodes: Nodes, post: Post, steps: Sequence[Step], timeout: float) -> int:
@@ -88,26 +96,20 @@ async def commit(nodes: Nodes, post: Post, steps: Sequence[Step], timeout: float
     try:
         return await _send_guarded(post, steps, guarded)
     except _GuardFailed as why:
-        failed = why.index
+        failed, mismatch = why.index, why.error
 
-    # A read of a future revision would wait. Look at the other files too, so that a transaction that creates many is sent only twice.
-    now = (await nodes.ask("GET", "/v1/walk", {"glob": steps[failed]["path"], "limit": 1}, timeout=timeout)).json()["rev"]
+    # Look at the other files too, so that a transaction that creates many is sent only twice.
+    now, _ = await _read_revisions(nodes, steps[failed]["path"], timeout)
     kept = []
     for i in sorted(guarded, key=lambda i: i != failed):
         if detail := await _find_change(nodes, steps[i]["path"], min(steps[i]["rev"], now), timeout):
             if i == failed:
-                raise _mismatch(steps, i, detail)
+                raise _step_error(steps, i, mismatch, detail)
             kept.append(i)
     try:
         return await _send_guarded(post, steps, kept)
     except _GuardFailed as why:
-        raise _mismatch(steps, why.index, "the file is missing") from None
-
-
-def _mismatch(steps: Sequence[Step], index: int, detail: str) -> DoozerError:
-    error = error_of(412, "REV_MISMATCH", f"step {index + 1}: {detail}")
-    error._path = steps[index]["path"]
-    return error
+        raise _step_error(steps, why.index, why.error, "the file is missing") from None
 
 
 async def _send_guarded(post: Post, steps: Sequence[Step], guarded: Sequence[int]) -> int:
@@ -117,18 +119,24 @@ async def _send_guarded(post: Post, steps: Sequence[Step], guarded: Sequence[int
         try:
             return await post([*own, *({"op": "check", "path": steps[i]["path"], "rev": ANY} for i in guards)])
         except DoozerError as why:
-            step, detail = cut_step(why)
-            if not len(own) <= step < len(own) + len(guards):
+            named = re.match(r"step (\d+)(?:: |$)", why.detail)
+            if named is None or not len(own) < int(named[1]) <= len(own) + len(guards):
                 raise
-            index = guards[step - len(own)]
+            index = guards[int(named[1]) - len(own) - 1]
             if isinstance(why, Mismatch):
-                raise _GuardFailed(index) from None
-            raise _reworded(why, f"step {index + 1}: {detail}".removesuffix(": "), steps[index]["path"]) from None
+                raise _GuardFailed(index, why) from None
+            raise _step_error(steps, index, why, why.detail[named.end() :]) from None
 
     room = room_for_guards(steps, guarded)
     if room < len(guarded):
         await send([], guarded[room:])
     return await send(steps, guarded[:room])
+
+
+async def _read_revisions(nodes: Nodes, path: str, timeout: float) -> tuple[int, int]:
+    """Return the present revision of the tree, beyond which a read would wait, and that of a file, or MISSING."""
+    told = (await nodes.ask("GET", "/v1/walk", {"glob": path, "limit": 1}, timeout=timeout)).json()
+    return told["rev"], next((file["rev"] for file in told["files"] if file["path"] == path), MISSING)
 
 
 async def _find_change(nodes: Nodes, path: str, rev: int, timeout: float) -> str:

@@ -38,7 +38,10 @@ def steps_to_guard(steps: Sequence[Step]) -> list[int]:
     return [
         i
         for i, step in enumerate(steps)
-        if step.get("op") in ("set", "set-persistent", "del") and isinstance(step.get("rev"), int) and step["rev"] > 0 and step["path"] not in required
+        if step.get("op") in ("set", "set-persistent", "del")
+        and isinstance(step.get("rev"), int)
+        and step["rev"] > 0
+        and step["path"] not in required
     ]
 
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, put } from "doozer-client";
 
-const [url, name] = process.argv.slice(2);
+const [url = "http://localhost:8080", name = "me"] = process.argv.slice(2);
 const db = new Client(url);
 const stop = new AbortController();
 for (const event of ["SIGINT", "SIGTERM"]) process.once(event, () => stop.abort());

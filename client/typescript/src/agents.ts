@@ -40,6 +40,9 @@ interface Reply extends AsyncIterable<Uint8Array> {
   readableEnded: boolean;
 }
 
+/** Imports node:https or node:http. It returns the default export, because a named export does not show a program's replacement. */
+export const importHTTP = async (name: string): Promise<Https> => (await importBuiltin(name)).default;
+
 /**
  * Returns a function that reports whether the program may be observing the requests of node:https or node:http, with a mock or a tracer. A
  * wrapper of `request` is often installed before this library loads, so only its source text distinguishes it from the original. Any
@@ -97,10 +100,13 @@ export class Agents {
         if (!reply) after(0, () => reject(wait.reason));
       };
       signal.addEventListener("abort", abort);
-      request.on("response", resolve);
+      request.on("response", (answer) => {
+        reply = answer;
+        resolve(answer);
+      });
       request.on("error", reject);
       request.on("close", () => {
-        signal.removeEventListener("abort", abort);
+        if (!reply || reply.readableEnded) signal.removeEventListener("abort", abort); // Bun 1.3 reports "close" while a stream is open.
         reject(new Error("socket hang up")); // Deno can close a request without reporting an error.
       });
       request.end(init.body ?? undefined);

@@ -15,7 +15,7 @@ import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
-import { checkAddresses, checkGlob, checkSteps, isPlainObject, signalAfter, signalIn, warnOfInstanceName, warnOfMilliseconds, warnOfOptions, warnOfSeconds } from "./slips.js";
+import { checkAddresses, checkGlob, checkInstanceName, checkLease, checkOptionNames, checkSteps, isPlainObject, signalAfter, signalIn, warnOfSeconds } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { commitSteps, compareAndWrite } from "./transaction.js";
@@ -67,7 +67,7 @@ export class Client {
   constructor(urls: string | string[], options: Options = {}) {
     checkAddresses(urls);
     checkOptions(options, "secret");
-    warnOfOptions("new Client", options, ["secret", "ca", "cert", "key", "timeout"]);
+    checkOptionNames("new Client", options, ["secret", "ca", "cert", "key", "timeout"]);
     const { secret, ca, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
     warnOfSeconds("the timeout of a client", timeout);
@@ -84,8 +84,8 @@ export class Client {
    * DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
-    warnOfOptions("fromFile", options, ["timeout", "cert", "key"]);
-    const given = Object.fromEntries(Object.entries(options ?? {}).filter(([name, value]) => ["timeout", "cert", "key"].includes(name) && value !== undefined));
+    checkOptionNames("fromFile", options, ["timeout", "cert", "key"]);
+    const given = Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined));
     const found = await findCluster(path);
     if (!(found instanceof ClientFile)) return new Client(found.urls, { ...found.options, ...given });
 
@@ -195,7 +195,7 @@ export class Client {
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
-    warnOfOptions("watch", options, ["rev", "signal"]);
+    checkOptionNames("watch", options, ["rev", "signal"]);
     checkGlob("watch", glob);
     return this.watchAfter(glob, options, { seen: this.seenChanges.before(options.rev) }, true);
   }
@@ -217,7 +217,7 @@ export class Client {
    */
   follow(glob = "/**", options: { signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkGlob("follow", glob);
-    warnOfOptions("follow", options, ["signal"]);
+    checkOptionNames("follow", options, ["signal"]);
     return this.nodes.closers.whileYielding(options.signal, (end) => followUntil(this, this.watchAfter.bind(this), glob, end));
   }
 
@@ -236,8 +236,8 @@ export class Client {
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
-    warnOfOptions("session", options, ["lease", "label", "persistent", "signal"]);
-    warnOfMilliseconds("lease", options.lease);
+    checkOptionNames("session", options, ["lease", "label", "persistent", "signal"]);
+    checkLease(options.lease);
     return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal), options.signal);
   }
 
@@ -247,11 +247,11 @@ export class Client {
    */
   async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration<Client>> {
     checkOptions(options, "background: true");
-    warnOfOptions("register", options, ["background", "signal"]);
+    checkOptionNames("register", options, ["background", "signal"]);
     if (typeof service !== "string" || typeof name !== "string") throw new TypeError("a service and its name are strings");
     const dir = directoryOf(service);
     checkPath(dir);
-    warnOfInstanceName(dir, name);
+    checkInstanceName(dir, name);
     if (check || (check as unknown) === "") checkHealthCheck(check!);
 
     const path = dir.replace(/\/$/, "") + "/" + name;
@@ -286,13 +286,13 @@ export class Client {
   /** Yields the leader of an election, and each new one. Undefined means that there is none. After the first, it waits during an outage. */
   leaders(path: string, options: { signal?: AbortSignal } = {}): AsyncGenerator<Leader | undefined, void, undefined> {
     checkOptions(options, "signal");
-    warnOfOptions("leaders", options, ["signal"]);
+    checkOptionNames("leaders", options, ["signal"]);
     return this.nodes.closers.whileYielding(options.signal, (end) => followLeaders(this, path, end));
   }
 
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
-   * locks, and then its connections, except shared ones. Requests under way still get their answers. The client stays usable.
+   * locks, and then its connections, except shared ones. Requests under way still get their answers. Afterwards only single reads and writes work.
    */
   async close(): Promise<void> {
     await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());
@@ -305,14 +305,13 @@ for (const call of [Client.prototype.get, builtInWalk, Client.prototype.send]) b
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
 
-/** Returns the options `cert` and `key` if they are usable. Otherwise it warns, without quoting them: a node may well need neither. */
+/** Returns the options `cert` and `key`, if there are any. Throws if they are unusable, without quoting them. */
 function ownCertificate(options: Options, urls: string | string[]): { cert: string; key: string } | undefined {
   if (!options.cert && !options.key) return undefined;
   const [cert, key] = [pemIn(options.cert), pemIn(options.key)];
   if (cert && key && !/(?:^|,)\s*http:/i.test(String(urls))) return { cert, key };
   const cause = cert && key ? "an address begins with http://" : `${cert ? "key" : "cert"} is missing or not PEM: cert and key are the contents of their files`;
-  console.warn(`doozer: the client presents no certificate, since ${cause}`);
-  return undefined;
+  throw new TypeError(`the client cannot present its certificate, since ${cause}`);
 }
 
 function pemIn(value: unknown): string | undefined {

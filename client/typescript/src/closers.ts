@@ -6,7 +6,12 @@ import { checkSignal } from "./slips.js";
 /** The functions that close the watches, mirrors, registrations and sessions of a client. */
 export class Closers {
   readonly #open = new Set<() => unknown>();
-  #closing: Promise<unknown> = Promise.resolve();
+  #closing: Promise<unknown> | undefined; // undefined until the client is closed
+
+  /** Throws if the client is closed. */
+  checkOpen(): void {
+    if (this.#closing) throw new DoozerError("the client is closed");
+  }
 
   /** Registers a function for `closeAll` to call. Returns a function that unregisters it. */
   add(close: () => unknown): () => void {
@@ -21,6 +26,7 @@ export class Closers {
   async whileOpening<T extends { close(): unknown }>(open: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> {
     checkSignal(signal);
     signal?.throwIfAborted();
+    this.checkOpen();
     const closed = new AbortController();
     const forget = this.add(() => closed.abort(new DoozerError("the client was closed during this call")));
     try {
@@ -41,6 +47,7 @@ export class Closers {
    */
   whileYielding<T>(signal: AbortSignal | undefined, begin: (end: AbortController) => AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     checkSignal(signal);
+    this.checkOpen();
     const end = new AbortController();
     const stop = () => end.abort(signal?.reason);
     onAbort(signal, stop);
@@ -62,6 +69,7 @@ export class Closers {
 
   /** Calls all registered functions at once. Waits until they have finished, and also those of earlier calls of `closeAll`. */
   async closeAll(): Promise<void> {
+    this.#closing ??= Promise.resolve(); // The functions can run code of the program, which must not open anything.
     const ends = [...this.#open].map(async (close) => close());
     this.#closing = Promise.allSettled([this.#closing, ...ends]).then(() => undefined);
     await this.#closing;

@@ -112,6 +112,7 @@ class Candidate {
 /** Implements `Client.lead`. */
 export async function runCandidate(client: Requester, path: string, work: Work, value: Value, signal: AbortSignal | undefined): Promise<void> {
   if (signal?.aborted) return;
+  client.nodes.closers.checkOpen();
   const end = new AbortController();
   const stop = () => end.abort(signal?.reason);
   const forget = client.nodes.closers.add(stop);

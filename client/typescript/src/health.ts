@@ -1,14 +1,17 @@
 import { joinParts } from "./answer.js";
 import { Exchange } from "./exchange.js";
 import { Names } from "./names.js";
-import { warnOfHealthCheck, warnOfOptions, warnOnce } from "./slips.js";
+import { checkOptionNames, isPlainObject, warnOfSeconds } from "./slips.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
 import { decode, toBase64 } from "./values.js";
 
 /** Finds out whether a registered service works. */
 export interface HealthCheck {
-  /** Checks the service once. If it does not work, this returns false, or throws an error that becomes the reason. `signal` ends the check after `timeout`. */
+  /**
+   * Checks the service once. The service works if this returns true, nothing, or a response whose `ok` is true. Any other result is a
+   * failure, and so is an error, which becomes the reason. `signal` ends the check after `timeout`.
+   */
   run: (signal: AbortSignal) => Promise<unknown>;
   /** Milliseconds from the end of a check to the next one. 5,000 by default. */
   interval?: number;
@@ -27,7 +30,7 @@ const leastSecret = 8; // characters by which a secret is recognized; a shorter 
 /** Returns a health check that sends a GET request. The service works if the status is 2xx. Redirects are not followed. A login in the URL is sent as a header. */
 export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): HealthCheck {
   const { origin, pathname, search, searchParams, username, password } = parseCheckURL(url);
-  if (typeof options !== "object") warnOfOptions("checkHTTP", options, ["interval", "timeout", "failures"]); // `register` checks the names
+  checkOptionNames("checkHTTP", options, ["interval", "timeout", "failures"]);
   const shown = `GET ${origin}${pathname}`; // the query can have secrets
   const login = (username || password) && toBase64(unescapeBytes(`${username}:${password}`));
   const secrets = [search, login, decode(unescapeBytes(password || username)), ...[...searchParams.values()].filter(({ length }) => length >= leastSecret)];
@@ -88,13 +91,23 @@ export function checkHealthCheck(check: HealthCheck): void {
   for (const [name, value] of Object.entries({ interval, timeout, failures })) {
     if (!((value ?? 1) > 0)) throw new TypeError(`${name} of a health check is a number above 0, not "${value}"`);
   }
-  warnOfHealthCheck(check);
+  // An instance of a program's class can have any members.
+  if (isPlainObject(check)) checkOptionNames("a health check", check, ["run", "interval", "timeout", "failures"]);
+  warnOfSeconds("the interval of a health check", interval);
+  warnOfSeconds("the timeout of a health check", timeout);
 }
 
 /** Returns why the result of a check is a failure, or undefined. */
-function reasonFor(path: string, result: unknown): string | undefined {
-  if ((result as { ok?: unknown } | undefined)?.ok === false) warnOnce(`the health check of ${path} has returned a failed response, which counts as healthy: return its ok, or use checkHTTP`);
-  return result === false ? "the check returned false" : undefined;
+function reasonFor(result: unknown): string | undefined {
+  if (result === true || result === undefined) return undefined;
+  if (result === false) return "the check returned false";
+  const { ok, status, body } = Object(result) as Partial<Response>;
+  if (typeof ok !== "boolean") {
+    return `the check returned ${result === null ? "null" : `a value of the type ${typeof result}`}: it has to return true, false, a response or nothing`;
+  }
+  // An unread body would keep its connection.
+  if (typeof body?.cancel === "function") void Promise.resolve(body.cancel()).catch(() => undefined);
+  return ok ? undefined : `the check returned a failed response${typeof status === "number" ? ` with status ${status}` : ""}`;
 }
 
 function describe(why: unknown): string {
@@ -182,7 +195,7 @@ export class Monitor {
     try {
       if (this.late && (await Promise.race([this.late, timeUp])) === late) return late;
       const over = new AbortController();
-      const result = (async () => this.check.run(over.signal))().then((works) => reasonFor(this.path, works), describe);
+      const result = (async () => this.check.run(over.signal))().then(reasonFor).catch(describe);
       this.late = result.then(() => (this.late = undefined));
       const reason = await Promise.race([result, timeUp]);
       if (reason === late) over.abort(new Error(late));

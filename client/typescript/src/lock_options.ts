@@ -1,6 +1,6 @@
 // The options that limit the wait for a lock, a semaphore or an election.
 import { offAbort, onAbort } from "./abort.js";
-import { checkSignal, isPlainObject, warnOfOptions } from "./slips.js";
+import { checkSignal, isPlainObject, checkOptionNames } from "./slips.js";
 
 /** The options of `lock`, `semaphore` and `campaign`. */
 export interface LockOptions {
@@ -21,7 +21,7 @@ export function readLockOptions(call: string, given: number | LockOptions): Lock
   const options = isPlainObject(given) ? (given as LockOptions) : { timeout: given as number };
   const { timeout = Infinity, signal } = options;
   if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError(`timeout is a number of milliseconds: ${call} takes that, or { timeout, signal }`);
-  warnOfOptions(call, options, ["timeout", "signal"]);
+  checkOptionNames(call, options, ["timeout", "signal"]);
   checkSignal(signal);
   return { timeout, signal };
 }

@@ -1,13 +1,13 @@
 import { type CallOptions, stoppingAt } from "./abort.js";
 import { Backoff } from "./backoff.js";
 import type { Snapshot } from "./copy_format.js";
-import { Denied, DoozerError, errorOf, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
+import { Denied, DoozerError, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
-import { checkGlob, warnIfOutside, warnOfOptions, warnOfSeconds, warnOfTimeout, warnOnce } from "./slips.js";
+import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck, warnOnce } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -15,17 +15,23 @@ import type { Progress } from "./resumer.js";
 import { changesOf, Watch, type Change } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time
+const leastWait = 250; // milliseconds that a mirror with a copy waits during a known outage, since that may just have ended
+const noteFailure = Symbol("noteFailure"); // a name could collide with that of a subclass
 
 /** The options of a mirror. */
 export interface MirrorOptions<T = unknown> extends CallOptions {
   /**
    * Gets each state, and returns the mirror's `value`, such as parsed settings. It rejects the state if it throws or returns false. The
-   * mirror shows and saves only states that pass. It must not be async.
+   * mirror shows and saves only states that pass. It must not be async. A check that returns true or false gives no `value`, so return a
+   * switch in an object.
    */
   check?: ((view: View) => T) | undefined;
   /** The name of a file on this machine in which the mirror keeps a copy. Its folder has to exist. Each glob needs a file of its own. */
   save?: string | undefined;
-  /** With `save`: after so many milliseconds without the files from a node, the mirror starts with the copy. 3,000 by default. */
+  /**
+   * With `save`: after so many milliseconds without the files from a node, the mirror starts with the copy. 3,000 by default. The time
+   * counts from the client's first attempt that has had no answer, so the waits of several mirrors overlap.
+   */
   wait?: number;
 }
 
@@ -101,6 +107,7 @@ class State {
     try {
       const value = check(view);
       if (value === false) throw new Error("the check has returned false");
+      if (value === true) return Object.defineProperty(view, "value", { get: refuseVerdict }) as CheckedView<T>;
       if (!(value instanceof Promise)) return Object.assign(view, { value });
       value.catch(() => undefined); // an unhandled rejection would end the program
       throw new TypeError("the check must not be async");
@@ -108,6 +115,11 @@ class State {
       return new Rejected(this.rev, why);
     }
   }
+}
+
+/** Stands for the value of a check that returns true. If that were a switch, the mirror would reject its other position, and keep it on. */
+function refuseVerdict(): never {
+  throw new TypeError("a check that returns true or false only accepts or rejects the files, so it gives no value: return an object, as in { enabled }");
 }
 
 function setIn(files: Map<string, File>, path: string, file: File | undefined): void {
@@ -142,8 +154,8 @@ class Loop {
  * It follows the changes, at another node when one fails. If the nodes no longer have all of them, if another cluster has replaced
  * this one, or if the user may read other files than before, it reads the files again, and the differences appear as changes.
  *
- * During an outage the mirror keeps the latest files, and `problem` says why they may be old. After `close`, or an error that another
- * attempt would not solve, reads throw the reason.
+ * Only `close` ends a mirror. During an outage, or while its login is refused, it keeps the latest files, and `problem` says why they may
+ * be old. While a rule forbids the files, `get`, `view` and `wait` throw `Denied`, loops over `changes` wait, and only `value` stays.
  */
 export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private readonly closed = new AbortController();
@@ -157,10 +169,13 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private mustRead = true; // no watch can continue from the present files
   private hasOtherRights = false; // than when the latest state was read
   private isFromDisk = false; // the files are those of the saved copy
-  private end: Error | undefined; // why the mirror has ended
+  private end: Error | undefined; // why the mirror has ended: it is closed, or its start has failed
+  private forbidden: Denied | undefined; // the denial by a rule, until the files have been read again
+  private refusedBy: string | undefined; // the cluster that has denied access since the files were last read
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
-  private selected: { readonly glob: string }; // the glob to send to a node; it differs once a node has said that `glob` is a directory
+  private selected: string; // the glob to send to a node; it differs once a node has said that `glob` is a directory
+  private readonly checkInside: (path: string) => void;
   private readonly forget: () => void; // removes the mirror from what its client closes
 
   protected constructor(
@@ -169,7 +184,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
   ) {
-    this.selected = { glob };
+    this.selected = glob;
+    this.checkInside = newPathCheck(glob);
     this.forget = client.nodes.closers.add(() => {
       this.close();
       return copy?.close();
@@ -183,11 +199,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
     if (save !== undefined && (typeof save !== "string" || save === "")) throw new TypeError("save is the name of a file");
     if (typeof wait !== "number" || !(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
-    // A node would take an empty glob, such as a variable that is not set, for all files.
-    if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
     checkGlob("mirror", glob);
-    warnOfOptions("mirror", options, ["save", "wait", "check", "signal"]);
-    if (save !== undefined) warnOfSeconds("the option wait", wait);
+    checkOptionNames("mirror", options, ["save", "wait", "check", "signal"]);
+    if (save !== undefined) checkMilliseconds("the option wait", wait);
     else if (options.wait !== undefined) warnOnce("the option wait has no effect without save: the timeout of the client limits the start");
 
     const { addresses, user } = client.nodes;
@@ -200,6 +214,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
 
   /** Gives the mirror its first files, and lets it follow them. */
   private async start(wait: number): Promise<void> {
+    const waited = this.client.nodes.silence.lengthAt(performance.now());
     const connecting = this.connectFirst();
     let isAnswered = false; // by the files, or by an error that is no outage
     const ended = connecting.then(
@@ -216,7 +231,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
         unusable = `; the saved copy ${this.copy?.path} cannot be used: ${(why as Error).message}`;
       }
     };
-    if (this.copy) await within(ended, wait);
+    if (this.copy) await within(ended, Math.min(wait, Math.max(leastWait, wait - waited)));
     await useCopy(() => !isAnswered);
 
     try {
@@ -257,22 +272,37 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     if (!this.rejection) this.outage = new Unavailable("no node has answered in time");
   }
 
-  /** Follows the files until another attempt would not help. */
+  /** Follows the files until the mirror is closed. */
   private async run(connecting: Promise<Changes>): Promise<void> {
     for (const backoff = new Backoff(); ; connecting = this.connect()) {
       try {
         await this.follow(await connecting);
       } catch (why) {
-        if (!(why instanceof TooLate || why instanceof Unavailable)) return this.fail(why as Error);
-        this.mustRead ||= why instanceof TooLate;
-        [this.outage, this.progress] = [why, {}];
-        this.hasOtherRights ||= why.reason === "RIGHTS_CHANGED";
-        // The copy may have files that are hidden now. With a check no new copy may follow, so connect decides.
-        if (why.reason === "RIGHTS_CHANGED" && !this.parse) await this.copy?.delete(this.shown.cluster);
+        if (!this.end) await this[noteFailure](why as Error);
       }
       await sleep(backoff.next(), this.closed.signal);
       if (this.end) return;
     }
+  }
+
+  /** Notes why the mirror has lost its watch, or has got no new one. */
+  private async [noteFailure](why: Error): Promise<void> {
+    const isExpected = why instanceof TooLate || why instanceof Unavailable;
+    if (!isExpected && why.message !== this.outage?.message) console.warn(`doozer: the mirror of ${this.glob} is not live, and keeps trying: ${why.message}`);
+    [this.outage, this.progress] = [why, {}];
+    this.mustRead ||= !(why instanceof Unavailable);
+    if (why instanceof TooLate && why.reason === "RIGHTS_CHANGED") {
+      this.hasOtherRights = true;
+      // The copy may have files that are hidden now. With a check no new copy may follow, so connect decides.
+      if (!this.parse) await this.copy?.delete(this.shown.cluster);
+    }
+    if (!isRefusal(why)) return;
+
+    if (why.status === 403) this.forbidden = why; // A refused login has the status 401.
+    this.wake();
+    // The copy is deleted only once, because another worker with a valid login may share its file.
+    if (this.refusedBy !== why.cluster) await this.copy?.discard(this.shown.cluster, why.cluster);
+    this.refusedBy = why.cluster;
   }
 
   /** Reads the files if that is necessary, and begins a watch of the changes after them. */
@@ -290,7 +320,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
     if (this.closed.signal.aborted) stop();
     try {
-      const watch = await Watch.begin(this.client, this.selected.glob, { rev: seen + 1, inBackground }, progress, end.signal);
+      const watch = await Watch.begin(this.client, this.selected, { rev: seen + 1, inBackground }, progress, end.signal);
       if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
       return changesOf(Promise.resolve(watch), end);
@@ -310,8 +340,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private async readState(inBackground: boolean): Promise<State> {
     const { client } = this;
     const more = { signal: this.closed.signal, inBackground };
-    const { files, rev, glob } = await readFiles(client, this.selected.glob, more);
-    if (glob !== this.selected.glob) this.selected = { glob };
+    const { files, rev, glob } = await readFiles(client, this.selected, more);
+    this.selected = glob;
     return State.of(files, rev, this.copy ? await readCluster(client, rev, more) : "");
   }
 
@@ -331,6 +361,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private offer(state: State, time: number, paths?: Iterable<string>): void {
     if (this.end) return;
     [this.latest, this.mustRead, this.hasOtherRights] = [state, false, false];
+    [this.forbidden, this.refusedBy] = [undefined, undefined];
     const view = state.toView(this.parse);
     if (view instanceof Rejected) {
       if (this.first && !this.rejection) console.warn(`doozer: the mirror of ${this.glob} keeps its files: ${view.detail}`);
@@ -365,10 +396,10 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     return this.copy.save(snapshot, hasChanged);
   }
 
-  /** Ends the mirror after an error. The program learns of a refusal only when the saved copy is gone, since it may exit then. */
+  /** Ends a mirror whose start has failed. The program learns of a refusal only when the saved copy is gone, since it may exit then. */
   private async fail(why: Error): Promise<void> {
     this.outage = why;
-    if (why instanceof Denied && why.reason === "PERMISSION_DENIED") await this.copy?.discard(this.shown.cluster, why.cluster);
+    if (isRefusal(why)) await this.copy?.discard(this.shown.cluster, why.cluster);
     await this.copy?.close();
     this.finish(why);
   }
@@ -385,6 +416,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
 
   private check(): void {
     if (this.end) throw this.end;
+    if (this.forbidden) throw this.forbidden;
   }
 
   /** All files, as they were at the latest revision that has passed the check. */
@@ -393,10 +425,11 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     return this.shownView;
   }
 
-  /** The result of the check for the present view. */
+  /** The result of the check for the latest state that has passed it. */
   get value(): T {
-    if (!this.parse) warnOnce(`the mirror of ${this.glob} has no check, so its value is undefined: read its files with get or view`);
-    return this.view.value;
+    if (!this.parse) throw new TypeError(`the mirror of ${this.glob} has no check, so it has no value: read its files with get or view`);
+    if (this.end) throw this.end;
+    return this.shownView.value;
   }
 
   /** Why the latest state did not pass the check, or undefined if the mirror shows it. */
@@ -421,12 +454,12 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     return this.copy?.problem;
   }
 
-  /** Returns the latest state of a file, or undefined if there is no such file. */
+  /** Returns the latest state of a file, or undefined if there is no such file. Throws if the path is outside of the glob. */
   get(path: string): File | undefined {
     checkPath(path);
     this.check();
     const file = this.shown.get(path);
-    if (!file) warnIfOutside(this.selected, path);
+    if (!file) this.checkInside(path);
     return file;
   }
 
@@ -436,7 +469,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
    * It ends when the mirror is closed.
    */
   changes(since: View = this.first ?? this.view): AsyncGenerator<Difference[], void, undefined> {
-    this.check();
+    if (this.end) throw this.end;
     if (!since || !("files" in Object(since))) throw new TypeError("changes takes a view of the mirror, and no options: close the mirror to end its loops");
     const loop = new Loop();
     const changes = this.differences(since, loop);
@@ -454,10 +487,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.loops.add(loop);
     try {
       while (!loop.isOver) {
-        const found = loop.take(this.shown);
+        const found = this.forbidden ? [] : loop.take(this.shown);
         if (found.length > 0) yield found;
-        else if (this.closed.signal.aborted) return;
-        else if (this.end) throw this.end;
+        else if (this.end) return;
         else await loop.sleep();
       }
     } finally {
@@ -472,14 +504,14 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
    */
   async wait(rev: number, timeout = this.client.timeout): Promise<CheckedView<T>> {
     checkRev(rev); // such as the promise of a write
-    warnOfTimeout("mirror.wait", timeout);
+    checkTimeout("mirror.wait", timeout);
     const loop = new Loop();
     this.loops.add(loop);
     const timer = after(timeout, () => {
       loop.isOver = true;
       loop.wake();
     });
-    while (Math.max(this.shown.rev, this.latest.rev) < rev && !this.end && !loop.isOver) await loop.sleep();
+    while (Math.max(this.shown.rev, this.latest.rev) < rev && !this.end && !this.forbidden && !loop.isOver) await loop.sleep();
     clearTimeout(timer);
     this.loops.delete(loop);
     this.check();
@@ -495,6 +527,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.finish(new DoozerError(`the mirror of ${this.glob} is closed`));
   }
 }
+
+/** Reports whether a cluster has refused the login, or a rule forbids the files. */
+const isRefusal = (why: Error): why is Denied => why instanceof Denied && why.reason === "PERMISSION_DENIED";
 
 /** Compares paths in the order of a walk: the files of a directory come before names that only begin like it. */
 function comparePaths(a: string, b: string): number {

@@ -7,7 +7,7 @@ import type { ClientFile, Content } from "./client_file.js";
 import { Closers } from "./closers.js";
 import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
-import { withPath } from "./error_path.js";
+import { withPath, withUser } from "./error_path.js";
 import { Denied, DoozerError, errorOf, OutcomeUnknown, Unavailable } from "./errors.js";
 import { beatHeader, Exchange, NoAnswer, Stream } from "./exchange.js";
 import { Failover, type Failure as Refusal, failureOf, type Kind, type Outcome, slowFactor } from "./failover.js";
@@ -18,6 +18,7 @@ import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, answersReady, askBeforehand, isReady, ping } from "./probe.js";
 import { type Call, Opening, Race } from "./race.js";
+import { Silence } from "./silence.js";
 import { sleep, within } from "./time.js";
 import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { defaultTransport, throwIfInvalidKey, type Transport } from "./transport.js";
@@ -87,6 +88,9 @@ export class Nodes {
   /** What `Client.close` ends before the connections. */
   readonly closers = new Closers();
 
+  /** For how long the cluster has not answered. Streams do not count, since a node without quorum also accepts them. */
+  readonly silence = new Silence();
+
   /** When a request last had a result, by performance.now(). */
   servedAt = -Infinity;
 
@@ -104,7 +108,7 @@ export class Nodes {
 
   // These fields hold secrets. With "#", no logger or serializer can reach them.
   readonly #headers: Record<string, string> = {};
-  readonly #user: string = "";
+  readonly #secret: string = ""; // the first one; a client file can replace it with another one of the same user
   #file: ClientFile | undefined;
   #content: Content | undefined; // of the file, whose addresses and CAs are in use
 
@@ -118,7 +122,7 @@ export class Nodes {
     this.pools = list.map(() => new Pool());
     if (secret !== undefined) {
       this.#headers["Authorization"] = loginWith(secret);
-      this.#user = userIn(secretIn(secret));
+      this.#secret = secretIn(secret);
     }
     const isHealthy = (node: number) => this.isHealthy(node);
     const isSecure = this.urls.some((url) => url.startsWith("https:"));
@@ -137,7 +141,7 @@ export class Nodes {
 
   /** The name in the secret of a user. It can be a part of a secret of the cluster: see `userIn`. */
   get user(): string {
-    return this.#user;
+    return userIn(this.#secret);
   }
 
   /** Whether requests use the client's own connections, and not those of `fetch`. */
@@ -413,6 +417,7 @@ export class Nodes {
     const target = targetOf(r.path, r.query ?? {});
     const share = r.timeout / Math.min(3, this.count); // so other nodes have time left
     const begun = performance.now();
+    if (!r.stream && !r.query?.wait) this.silence.noteAttempt(begun);
     const isAdmitted = lane.tryEnter() || (await lane.enter(Math.min(share, failover.end - shortest - begun), r.signal));
     failover.end += Math.max(0, lane.servedAt - begun); // the time in a queue that moves does not count
     if (!isAdmitted) {
@@ -436,13 +441,18 @@ export class Nodes {
       }
       const stamped = identity.id ? withQuery(target, identity) : target;
       const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) await this.noteRefusal(index, outcome, turn, r);
-      else lane.servedAt = performance.now();
+      if (outcome.kind === "refused" && isOutage(outcome.error)) {
+        await this.noteRefusal(index, outcome, turn, r);
+      } else {
+        lane.servedAt = performance.now();
+        if (!r.stream) this.silence.end();
+      }
       return outcome;
     } catch (why) {
       exchange.close();
       if (attempt.isDropped) throw why; // that says nothing about the node
       throwIfInvalidKey(why);
+      if (r.signal?.aborted) this.silence.end();
       if (r.signal?.aborted && !r.query?.["wait"] && pool.noteAborted(begun)) this.choice.noteFailure(index);
       r.signal?.throwIfAborted();
       if (!isCutPoll(r, begun, failover.end)) {
@@ -538,7 +548,7 @@ export class Nodes {
     pool.noteAttempt(true);
     this.noteHeaders(index, r, answer.headers, isOK && r.path.startsWith("/v1/"));
     if (!isOK) {
-      const error = withPath(await errorIn(answer, exchange, url, r.path), r);
+      const error = withPath(withUser(await errorIn(answer, exchange, url, r.path), this.#secret), r);
       exchange.close();
       return failureOf(error, answer.headers);
     }

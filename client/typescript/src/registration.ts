@@ -9,7 +9,7 @@ import { Monitor, type HealthCheck } from "./health.js";
 import { isOutage } from "./nodes.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
-import { warnOfSeconds } from "./slips.js";
+import { checkMilliseconds } from "./slips.js";
 import { check, del, put, type Step } from "./steps.js";
 import { sleep } from "./time.js";
 import { longestPause, shortestPause } from "./timeouts.js";
@@ -34,7 +34,7 @@ const maxNotedValue = 512; // While the server is not listed, the note also hold
 export interface RegisterOptions extends CallOptions {
   /**
    * If true, `register` returns at once, even while the cluster is down, and writes the file in the background. If a node then refuses the
-   * registration, its `state` becomes "ended", and its `problem` says why.
+   * registration, it keeps trying, and its `problem` says why.
    */
   background?: boolean;
 }
@@ -43,7 +43,7 @@ type Content = Pick<File, "path" | "value">;
 
 /**
  * Keeps a file in the cluster as long as this program runs. If the file is deleted, or the session ends, the registration writes the file
- * again, unless another program has registered under the same name.
+ * again, unless another program has registered under the same name. It also keeps trying while Doozer refuses its login or its writes.
  *
  * With a health check, the file exists only while the service is healthy. At other times `/ctl/unhealthy/<path>` has the reason. The file
  * is also missing while "doozer drain" has taken the server out of rotation.
@@ -61,6 +61,7 @@ export class Registration<C extends Requester = WholeClient> {
   private readonly names: string[] = []; // the names of this registration's latest sessions, any of which may still own the file
   private written: Content | undefined; // the file as this registration last wrote or read it; undefined if it may have changed
   private rev = 0; // a revision at which the file matched `written`; 0 before the first write
+  private isListed = false; // True if the latest successful write has listed the server, and its session is not closed yet.
   private watching: AbortController | undefined;
   private closing: Promise<void> | undefined;
   private isMarked = false; // True if the drain mark exists: the file by which an operator takes this server out of rotation.
@@ -93,12 +94,12 @@ export class Registration<C extends Requester = WholeClient> {
   }
 
   /**
-   * The state of the registration's session. It is "in doubt" until the first write, and during an outage. The registration does not delete
-   * its file meanwhile, but the cluster does if the session expires.
+   * It is "ended" after `close` or a replacement, and "in doubt" until the first write and while the registration has no live session. The
+   * registration does not delete its file during an outage, but the cluster does if the session expires.
    */
   get state(): SessionState {
     if (this.closed.signal.aborted) return "ended";
-    return this.session && this.rev ? this.session.state : "in doubt";
+    return this.rev && this.session?.alive ? "alive" : "in doubt";
   }
 
   /** The file that should exist now: the registered file, or the reason in /ctl/unhealthy while the server is unhealthy or drained. */
@@ -164,7 +165,7 @@ export class Registration<C extends Requester = WholeClient> {
       }
       throw why;
     }
-    this.written = { path, value };
+    [this.written, this.isListed] = [{ path, value }, isListed];
   }
 
   /** Finds out whether an operator has taken the server out of rotation. */
@@ -204,8 +205,8 @@ export class Registration<C extends Requester = WholeClient> {
       const { wanted } = this;
       // The registered file may have any value, because the program may have set a new one.
       const isRight = path === this.path ? path === wanted.path : isSame(file, wanted);
-      if (!isRight || owner?.text !== this.session?.name || this.state === "ended") break;
-      [this.rev, this.written] = [rev, wanted];
+      if (!isRight || owner?.text !== this.session?.name || this.session?.state === "ended") break;
+      [this.rev, this.written, this.isListed] = [rev, wanted, path === this.path];
       return;
     }
     await this.write(...unchanged);
@@ -219,18 +220,25 @@ export class Registration<C extends Requester = WholeClient> {
   }
 
   private async keep(): Promise<void> {
+    let isLogged = false; // True if the log has a refusal since the latest success.
     for (const backoff = new Backoff(); !this.closed.signal.aborted; ) {
       // The controller is replaced before `update` reads the health, so that no change in between is missed.
       this.changed = new AbortController();
       try {
         await this.update();
-        this.problem = undefined;
+        [this.problem, isLogged] = [undefined, false];
         await sleep(1000, this.session?.ended, this.closed.signal, this.changed.signal);
       } catch (why) {
         if (this.closed.signal.aborted) return;
+        const isRefused = !isOutage(why) && !(why instanceof SessionLost || why instanceof Mismatch);
+        if (isRefused && !isLogged) console.warn(`doozer: the registration of ${this.path} is refused, and keeps trying: ${(why as Error).message}`);
+        isLogged ||= isRefused;
         this.problem = why as Error;
-        const mayPass = isOutage(why) || why instanceof SessionLost || why instanceof Mismatch;
-        if (!this.rev && !mayPass) return this.close(); // Without the option `background`, `register` would have thrown this error.
+        if (isRefused && this.isListed && this.wanted.path !== this.path) {
+          // The end of the session takes the server off the list, and needs neither a permission for the file nor room in the store.
+          this.isListed = false;
+          await this.session?.close().catch(() => undefined); // After a failure, the session expires.
+        }
         await sleep(backoff.next(), this.closed.signal);
       }
     }
@@ -243,7 +251,7 @@ export class Registration<C extends Requester = WholeClient> {
   private async update(): Promise<void> {
     if (this.session?.state === "in doubt" && this.session.problem) throw this.session.problem;
     if (this.isMarked && performance.now() >= this.markDue) await this.readMark();
-    if (this.state === "ended" || !this.written || !isSame(this.written, this.wanted)) {
+    if (this.session?.state === "ended" || !this.written || !isSame(this.written, this.wanted)) {
       this.watching?.abort();
       [this.watching, this.written] = [undefined, undefined];
       await (this.rev ? this.repair() : this.writeFirst());
@@ -283,7 +291,7 @@ export class Registration<C extends Requester = WholeClient> {
    */
   async drain(ms: number): Promise<void> {
     if (!Number.isFinite(ms) || ms < 0) throw new TypeError(`the time to drain is a number of milliseconds from 0 on, not "${ms}"`);
-    warnOfSeconds("the time to drain", ms);
+    checkMilliseconds("the time to drain", ms);
     await this.close();
     await sleep(ms);
   }

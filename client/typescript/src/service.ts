@@ -6,7 +6,7 @@ import type { Entry, File } from "./files.js";
 import { Mirror, type MirrorOptions, type View } from "./mirror.js";
 import { checkPath } from "./nodes.js";
 import type { Requester } from "./requester.js";
-import { warnOfOptions, warnOnce } from "./slips.js";
+import { checkOptionNames, warnOnce } from "./slips.js";
 import { checkOptions } from "./values.js";
 
 /** The options of `Client.discover`. They work as for a mirror. */
@@ -96,7 +96,7 @@ export class Service {
   /** Implements `Client.discover`. */
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {
     checkOptions(options, 'save: "www.json"');
-    warnOfOptions("discover", options, ["save", "wait", "signal"]);
+    checkOptionNames("discover", options, ["save", "wait", "signal"]);
     const dir = directoryOf(service);
     checkPath(dir);
     if (/[*?]/.test(service)) throw errorOf(400, "BAD_PATH", `"${service}" is a glob, but a service is a directory, as in "/services/www"`);
@@ -119,12 +119,12 @@ export class Service {
 
   /** All instances with a usable value, in the byte order of their names. The array is never modified: each change creates a new one. */
   get instances(): readonly Instance[] {
-    return this.mirror.value.instances;
+    return this.mirror.view.value.instances;
   }
 
   /** The instances that should get requests: all but the standbys. */
   get active(): readonly Instance[] {
-    return this.mirror.value.active;
+    return this.mirror.view.value.active;
   }
 
   /**
@@ -133,7 +133,7 @@ export class Service {
    */
   pick(...except: Instance[]): Instance {
     if (except.some((instance) => typeof instance?.name !== "string")) throw new TypeError("pick takes the instances to leave out, as in pick(...failed)");
-    const picked = pickFrom(this.mirror.value, Math.random(), except);
+    const picked = pickFrom(this.mirror.view.value, Math.random(), except);
     if (picked) return picked;
     throw new NoInstance(`${this.path} has no active instance${this.problem ? ` (${this.problem.message})` : ""}`);
   }
@@ -162,7 +162,7 @@ export class Service {
    */
   updates(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     checkOptions(options, "signal");
-    warnOfOptions("updates", options, ["signal"]);
+    checkOptionNames("updates", options, ["signal"]);
     const { mirror, parser } = this;
     const changes = mirror.changes(mirror.view);
     return mirror.client.nodes.closers.whileYielding(options.signal, (end) => followLists(parser, changes, end));

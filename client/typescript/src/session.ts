@@ -9,7 +9,8 @@ import { processLabel } from "./process_label.js";
 import { awaitRelease, deleteSession } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
 import type { Requester, WholeClient } from "./requester.js";
-import { signalIn, warnOfSurplus, warnOfTimeout, withUnit } from "./slips.js";
+import { checkSurplus, checkTimeout, signalIn, withUnit } from "./slips.js";
+import { Slots } from "./slots.js";
 import { check, del, type Step } from "./steps.js";
 import { sleep, sleepInBackground, Stopwatch, within } from "./time.js";
 import { clockCheck, longestDelay, queueTime } from "./timeouts.js";
@@ -31,6 +32,10 @@ const renewer = Symbol("renewer");
 const watchesLocks = Symbol("watchesLocks");
 const closing = Symbol("closing");
 const dropEarlierPlace = Symbol("dropEarlierPlace");
+const begunWith = Symbol("begunWith");
+const slots = Symbol("slots");
+const extras = Symbol("extras");
+const takePlace = Symbol("takePlace");
 const states = ["alive", "in doubt", "ended"] as const;
 
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
@@ -77,6 +82,9 @@ export class Session<C extends Requester = WholeClient> {
   private [watchesLocks] = false;
   private [closing]: Promise<void> | undefined; // the deletion of the session at the cluster
   private readonly [renewer]: Renewer;
+  private [begunWith]: SessionOptions = {};
+  private readonly [slots] = new Slots();
+  private readonly [extras] = new Set<Session<C>>(); // the sessions of further places in semaphores, which end with this one
   private readonly [doubts] = new Map<string, Claim>(); // by path of a lock: a node may still carry out a request, or has denied the look for a place
 
   protected constructor(
@@ -118,7 +126,9 @@ export class Session<C extends Requester = WholeClient> {
       const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { signal })).json()) as Granted;
       signal?.throwIfAborted();
       if (again && begun.elapsed > told.lease_ms / 2) return await Session.begin(client, options, false, signal);
-      return new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
+      const session = new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
+      session[begunWith] = { ...options };
+      return session;
     } finally {
       uncount();
     }
@@ -143,7 +153,7 @@ export class Session<C extends Requester = WholeClient> {
   /** Waits until the session has another state than this one, or has ended, or for `timeout` milliseconds. Returns its state. */
   async waitChange(state: SessionState, timeout = Infinity): Promise<SessionState> {
     if (!states.includes(state)) throw new TypeError(`the state of a session is one of ${JSON.stringify(states)}, not "${state}"`);
-    warnOfTimeout("waitChange", timeout);
+    checkTimeout("waitChange", timeout);
     if (this.state === state && state !== "ended") {
       const changed = new AbortController();
       const wake = () => changed.abort();
@@ -165,6 +175,7 @@ export class Session<C extends Requester = WholeClient> {
     if (this.left < 0) this.problem ??= new Unavailable("no node has answered the renewal of the session in time");
     if (state === "ended") this.end.abort(new SessionLost("the session has ended"));
     for (const lock of [...this.held]) void lock.release();
+    if (state === "ended") for (const extra of this[extras]) extra.lose();
     for (const listener of [...this.listeners]) listener();
     this[renewer].wake();
   }
@@ -285,23 +296,52 @@ export class Session<C extends Requester = WholeClient> {
    * `{ timeout, signal }`, a signal also ends the wait. Locks are not re-entrant: a session that locks the same path twice waits for itself.
    */
   async lock(path: string, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
-    warnOfSurplus("lock", arguments[2]);
+    checkSurplus("lock", arguments[2]);
     return this.take(fileURL("/v1/locks", path), path, "", readLockOptions("lock", timeout));
   }
 
   /**
-   * Like `lock`, but up to `holders` sessions have the lock at a time, each with its own token. A session takes only one of the places.
+   * Like `lock`, but up to `holders` calls have the lock at a time, each with its own token. These can be calls of the same session.
    * While the lock is in use with another number, the error is a `DoozerError` with the reason `HOLDERS_DIFFER`.
    */
   async semaphore(path: string, holders: number, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
     if (!Number.isInteger(holders) || holders < 1) throw new TypeError(`holders is a whole number, at least 1, not ${holders}`);
-    warnOfSurplus("semaphore", arguments[3]);
-    return this.take(fileURL("/v1/locks", path), path, "", readLockOptions("semaphore", timeout), holders);
+    checkSurplus("semaphore", arguments[3]);
+    const [url, options] = [fileURL("/v1/locks", path), readLockOptions("semaphore", timeout)];
+    return holders === 1 ? this.take(url, path, "", options) : this[takePlace](url, path, holders, options);
+  }
+
+  /** Takes a place in a semaphore. Nodes give a session one place in each queue, so each further place gets an extra session. */
+  private async [takePlace](url: string, path: string, holders: number, { timeout = Infinity, signal }: LockOptions): Promise<Lock<C>> {
+    const end = performance.now() + timeout;
+    const free = await whileEither(this.ended, signal, (stop) => this[slots].take(path, holders, timeout, stop));
+    let extra: Session<C> | undefined;
+    let turn: Promise<unknown> | undefined;
+    try {
+      signal?.throwIfAborted();
+      this.checkOpen();
+      if (!free) throw withUnit(new Locked("this session has all places already", "OTHER", 423), timeout);
+      if (this.turns.has(path)) {
+        extra = await whileEither(this.ended, signal, (stop) => Session.begin(this.client, this[begunWith], true, stop));
+        this[extras].add(extra);
+        this.checkOpen();
+      }
+      const owner = extra ?? this;
+      const taking = owner.take(url, path, "", { timeout: Math.max(0, Math.ceil(end - performance.now())), signal }, holders);
+      turn = owner.turns.get(path);
+      return await taking;
+    } finally {
+      void Promise.resolve(turn).then(async () => {
+        free?.();
+        await extra?.close().catch(() => undefined); // After a failure, the session expires.
+        if (extra) this[extras].delete(extra);
+      });
+    }
   }
 
   /** Waits, as `lock` does, until this session leads the election at a path. Others can read `value`, such as an address. */
   async campaign(path: string, value: Value, timeout: number | LockOptions = Infinity): Promise<Lock<C>> {
-    warnOfSurplus("campaign", arguments[3]);
+    checkSurplus("campaign", arguments[3]);
     return this.take(fileURL("/v1/elections", path), path, value, readLockOptions("campaign", timeout));
   }
 
@@ -547,8 +587,9 @@ export class Session<C extends Requester = WholeClient> {
   /** Ends the session, and waits up to 2 s for the cluster. If no node answers, the cluster ends it after its lease. */
   async close(): Promise<void> {
     if (this.state !== "ended") this[closing] = deleteSession(this.client, this.name, this.lease);
+    const ofExtras = [...this[extras]].map((extra) => extra.close());
     this.lose();
-    await this[closing];
+    await Promise.all([this[closing], ...ofExtras]);
   }
 }
 
@@ -622,7 +663,7 @@ export class Lock<C extends Requester = WholeClient> {
 
   /** Waits until the lock is lost or released, or for `timeout` milliseconds, and returns whether it is. */
   async waitLost(timeout = Infinity): Promise<boolean> {
-    warnOfTimeout("waitLost", timeout);
+    checkTimeout("waitLost", timeout);
     const end = performance.now() + timeout;
     do await sleep(end - performance.now(), this.lost);
     while (this.held && performance.now() < end);

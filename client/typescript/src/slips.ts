@@ -1,16 +1,14 @@
-// Reports mistakes in the arguments of calls, above all from plain JavaScript. A call that cannot work throws. A call that works, but
-// probably not as its caller means, only warns once, since programs may rely on its behaviour. No message quotes the value of an option.
-import { Locked } from "./errors.js";
+// Reports mistakes in the arguments of calls, above all from plain JavaScript. A call throws if it would not do what its caller means. It
+// only warns if it does what its arguments say, and that is safe. No message quotes the value of an option.
+import { errorOf, Locked } from "./errors.js";
 
 const maxWarnings = 1000; // the most different warnings that a process prints; further ones are dropped
 const mostSeconds = 60; // a time of up to this many milliseconds was probably meant as seconds
 
-/** Matches the names of the options of all calls, and most misspellings of them. */
-const optionName = /^(?:backg|ca$|cert|check|dura|fail|holder|interv|key$|label|lease|local|persis|rev|save|secret|session|signal|timeo|ttl|wait)/i;
+/** The members of a `File` besides `rev`. A file can serve as the options `{ rev }`. */
+const fileMembers = ["path", "value", "text", "lifetime", "timeLeft"];
 
 const warned = new Set<string>();
-/** By mirror: the expression that matches the paths of its glob. It is set to undefined once `warnIfOutside` has warned of that mirror. */
-const matchers = new WeakMap<object, RegExp | undefined>();
 
 /** Prints a warning, unless the process has printed one with the same key. */
 export function warnOnce(text: string, key = text): void {
@@ -26,28 +24,23 @@ export function isPlainObject(value: unknown): boolean {
 
 const isSignal = (value: unknown): boolean => typeof (value as AbortSignal | undefined)?.addEventListener === "function";
 
-/**
- * Warns of each option that a call ignores, and of something else in place of the options. An object with a known option can also have
- * members for the program itself, as a `File` or a program's configuration has. Only those that resemble an option cause a warning.
- */
-export function warnOfOptions(call: string, options: unknown, known: string[]): void {
+/** Throws for an option that a call does not know, and for something else in place of the options. */
+export function checkOptionNames(call: string, options: unknown, known: string[]): void {
   if (options === undefined || options === null) return;
   const takes = () => (known.length > 0 ? `it takes { ${known.join(", ")} }` : "it takes no options there");
   if (typeof options !== "object" || Array.isArray(options) || isSignal(options)) {
-    warnOnce(`${call} ignores an argument that is no object of options: ${takes()}`);
-    return;
+    throw new TypeError(`${call} has an argument that is no object of options: ${takes()}`);
   }
-  const given = Object.keys(options).filter((name) => Reflect.get(options, name) !== undefined);
-  const isMeant = (name: string) => optionName.test(name) || !given.some((other) => known.includes(other));
-  for (const name of given) if (!known.includes(name) && isMeant(name)) warnOnce(`${call} ignores the option ${name}: ${takes()}`);
+  for (const [name, value] of Object.entries(options)) {
+    if (value === undefined || known.includes(name)) continue;
+    const isFile = known.includes("rev") && "rev" in options && "path" in options;
+    if (!isFile || !fileMembers.includes(name)) throw new TypeError(`${call} has no option ${name}: ${takes()}`);
+  }
 }
 
-/**
- * Warns if the caller has passed options or a signal as a surplus argument, which the method ignores. Other surplus values cause no
- * warning, such as the index that `Array.map` passes.
- */
-export function warnOfSurplus(call: string, surplus: unknown): void {
-  if (isPlainObject(surplus) || isSignal(surplus)) warnOfOptions(call, surplus, []);
+/** Throws if the caller has passed options or a signal as a surplus argument. Other values pass, such as the index of `Array.map`. */
+export function checkSurplus(call: string, surplus: unknown): void {
+  if (isPlainObject(surplus) || isSignal(surplus)) checkOptionNames(call, surplus, []);
 }
 
 /** Throws unless the option `signal` is absent or a signal. */
@@ -55,9 +48,9 @@ export function checkSignal(signal: unknown): void {
   if (signal && !isSignal(signal)) throw new TypeError("signal is an AbortSignal, such as the member signal of an AbortController");
 }
 
-/** Returns the signal in the options of a call. Warns of each other option that is not in `known`. */
+/** Returns the signal in the options of a call. Throws for each other option that is not in `known`. */
 export function signalIn(call: string, options: unknown, ...known: string[]): AbortSignal | undefined {
-  warnOfOptions(call, options, [...known, "signal"]);
+  checkOptionNames(call, options, [...known, "signal"]);
   const signal = (options as { signal?: AbortSignal } | undefined)?.signal;
   checkSignal(signal);
   return signal || undefined;
@@ -78,39 +71,40 @@ export function checkAddresses(urls: unknown): void {
   }
 }
 
-/** Throws if something else stands in place of a glob. Warns of an empty glob, such as a variable that is not set. */
+/** Throws if something else stands in place of a glob. A node would take an empty one, such as a variable that is not set, for all files. */
 export function checkGlob(call: string, glob: unknown): void {
-  if (glob === "") warnOnce(`${call} takes an empty glob for all files: write "/**" if that is meant`);
-  else if (typeof glob !== "string" && !String(glob).startsWith("/")) throw new TypeError(`${call} takes a glob first, which is a string such as "/config/**"`);
-  else if (Array.isArray(glob) && glob.length > 1) warnOnce(`${call} takes one glob, so it joins a list into one with commas: make a call for each`);
+  if (glob === "") throw errorOf(400, "BAD_PATH", 'the glob is empty: all files are "/**"');
+  if (Array.isArray(glob) && glob.length > 1) throw new TypeError(`${call} takes one glob, and no list: make a call for each`);
+  if (typeof glob !== "string" && !String(glob).startsWith("/")) throw new TypeError(`${call} takes a glob first, which is a string such as "/config/**"`);
 }
 
-/** Warns of a registration below /services that the callers of its service cannot find. */
-export function warnOfInstanceName(service: string, name: string): void {
+/** Throws for a registration below /services that the callers of its service could not find. */
+export function checkInstanceName(service: string, name: string): void {
   if (/^\/services\/?$/.test(service) && !name.includes("/")) {
-    warnOnce("an instance in /services belongs to no service: register in a directory such as /services/www");
-  } else if (/^\/services\/./.test(service) && name.includes("/")) {
-    warnOnce(`the name of an instance of ${service} has a slash, so discover, DNS and templates do not find it there`);
+    throw errorOf(400, "BAD_PATH", "an instance in /services belongs to no service: register in a directory such as /services/www");
+  }
+  if (/^\/services\/./.test(service) && name.includes("/")) {
+    throw errorOf(400, "BAD_PATH", `the name of an instance of ${service} has a slash, so discover, DNS and templates would not find it there`);
   }
 }
 
-/** Warns, once for each mirror, if `path` cannot match the mirror's glob, so that reading it never finds a file. */
-export function warnIfOutside(mirror: { readonly glob: string }, path: string): void {
-  if (!matchers.has(mirror)) matchers.set(mirror, compileGlob(String(mirror.glob)));
-  const matcher = matchers.get(mirror);
-  if (!matcher || (matcher.test(path) && !/[*?]|\/$/.test(path))) return;
-  matchers.set(mirror, undefined);
-  warnOnce(`the mirror of ${mirror.glob} can never have ${path}: get takes the whole path of a file that matches the glob`, `outside ${mirror.glob}`);
+/** Returns a function that throws if a path cannot match a mirror's glob. Otherwise the program would take its file for missing. */
+export function newPathCheck(glob: string): (path: string) => void {
+  const matcher = compileGlob(String(glob));
+  return (path) => {
+    if (matcher.test(path) && !/[*?]|\/$/.test(path)) return;
+    throw errorOf(400, "BAD_PATH", `the mirror of ${glob} can never have ${path}: get takes the whole path of a file that matches the glob`);
+  };
 }
 
 /**
  * Returns a regular expression that matches all paths of a glob, and possibly more. It ignores the glob from "**" or the second wildcard
- * on, so that it never backtracks much.
+ * on, so that it never backtracks much. A glob without wildcards can be a directory.
  */
 function compileGlob(glob: string): RegExp {
   const [start = "", wildcard, next = "", second] = glob.split(/(\*+|\?)/);
   const literal = (text: string) => text.replace(/\W/g, "\\$&");
-  if (!wildcard) return new RegExp(`^${literal(start)}$`);
+  if (!wildcard) return new RegExp(`^${literal(start.replace(/\/$/, ""))}(?:/|$)`);
   if (wildcard.length > 1) return new RegExp(`^${literal(start)}`);
   return new RegExp(`^${literal(start)}[^/]*${literal(next)}${second ? "" : "$"}`);
 }
@@ -122,37 +116,35 @@ export function checkSteps(steps: unknown[]): void {
   if (at >= 0) throw new TypeError(`argument ${at + 1} of commit is no step, as from check, put, del or lock.check`);
 }
 
-/**
- * Warns of a time in milliseconds that is so short that it was probably meant as seconds. The value 50 causes no warning, because 50 ms
- * is a common choice, and 50 s is not.
- */
+/** Reports whether a time in milliseconds was probably meant as seconds. 50 ms is a common choice, and 50 s is not. */
+const seemsSeconds = (ms: number): boolean => ms > 0 && ms <= mostSeconds && ms !== 50;
+
+const hintAtUnit = (what: string, ms: number): string => `${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`;
+
+/** Warns of a very short limit or interval. That is safe: a limit that is too short ends in an error. */
 export function warnOfSeconds(what: string, ms: number | undefined): void {
-  if (ms !== undefined && ms > 0 && ms <= mostSeconds && ms !== 50) warnOnce(`${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`, what);
+  if (ms !== undefined && seemsSeconds(ms)) warnOnce(hintAtUnit(what, ms), what);
 }
 
-/** Warns of a time in seconds that was probably meant as milliseconds: a multiple of 1000 that is no whole number of minutes. */
-export function warnOfMilliseconds(what: string, seconds: number | undefined): void {
+/** Throws for a wait that is too short to have its effect, which would go unnoticed. */
+export function checkMilliseconds(what: string, ms: number): void {
+  if (seemsSeconds(ms)) throw new TypeError(hintAtUnit(what, ms));
+}
+
+/** Throws for a lease that was probably meant as milliseconds: a multiple of 1000 that is no whole number of minutes. */
+export function checkLease(seconds: number | undefined): void {
   if (!seconds || seconds % 1000 !== 0 || seconds % 60 === 0) return;
-  warnOnce(`${what} is in seconds, so ${seconds} is ${Math.round(seconds / 60)} minutes: for ${seconds} ms, write ${seconds / 1000}`, what);
+  const minutes = Math.round(seconds / 60);
+  throw new TypeError(`lease is in seconds: for ${minutes} minutes, write ${minutes * 60}, and for ${seconds} ms, write ${seconds / 1000}`);
 }
 
-/** Warns if the timeout of a wait is not a number. Such a wait ends at once. */
-export function warnOfTimeout(call: string, timeout: unknown): void {
-  if (typeof timeout !== "number" || Number.isNaN(timeout)) warnOnce(`${call} takes a number of milliseconds as its timeout, and no options`);
+/** Throws unless the timeout of a wait is a number. */
+export function checkTimeout(call: string, timeout: unknown): void {
+  if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError(`${call} takes a number of milliseconds as its timeout, and no options`);
 }
 
 /** Adds the unit to the message of a `Locked` error, if the timeout was so short that it may have been meant as seconds. Returns `why`. */
 export function withUnit(why: unknown, timeout: number): unknown {
   if (why instanceof Locked && timeout > 0 && timeout <= mostSeconds) why.message += ` (the timeout was ${timeout} milliseconds)`;
   return why;
-}
-
-/**
- * Warns of unknown options in a health check, and of times that were probably meant as seconds. Only a plain object is checked for unknown
- * options, because an instance of a program's class can have any members.
- */
-export function warnOfHealthCheck(check: { interval?: number; timeout?: number }): void {
-  if (isPlainObject(check)) warnOfOptions("a health check", check, ["run", "interval", "timeout", "failures"]);
-  warnOfSeconds("the interval of a health check", check.interval);
-  warnOfSeconds("the timeout of a health check", check.timeout);
 }

@@ -1,6 +1,6 @@
 // Chooses whether a request uses `fetch` or the client's own connections. In Node.js the client prefers its own connections: `fetch` cannot
 // reserve one for renewals, has one set of CAs for the whole process, and makes its own DNS lookups.
-import { Agents, detectObservers, type Https } from "./agents.js";
+import { Agents, detectObservers, type Https, importHTTP } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
 import { decodeAnswer } from "./decoding.js";
@@ -13,11 +13,6 @@ import { Origin, type Runtime, type Sending } from "./origin.js";
 import { fetchWithLength } from "./ranged_read.js";
 import { sleep } from "./time.js";
 import { fetchIdleTime, leastLate } from "./timeouts.js";
-
-/**
- * After this many requests, a client keeps its idle connections for itself, and no longer offers them to the other clients of the process.
- */
-const sharedRequests = 100;
 
 /** Sends a request, and follows no redirect. `target` is the request's path and query. `names` replaces the system's DNS lookups. */
 export interface Transport {
@@ -66,15 +61,14 @@ function addUserAgent(init: Sending): Sending {
  *
  * It uses `fetch` only where the program or the runtime needs that, because a handshake of `fetch` cannot be aborted, and keeps the process
  * alive for 10 s. Otherwise it opens its own connections. It shares the idle ones with the other clients of the process, as long as the
- * client has no session and has sent fewer than `sharedRequests` requests.
+ * client has no session.
  */
 export function defaultTransport(names: Names, setup: FetchSetup): Transport {
-  let [leftToShare, hasSession] = [sharedRequests, false];
-  const sharesIdle = () => leftToShare > 0 && !hasSession;
+  let hasSession = false;
+  const sharesIdle = () => !hasSession;
   const [secure, plain, fetching] = [dialing(true, {}, sharesIdle), dialing(false, {}, sharesIdle), fetchOrDial(names, setup)];
   const ownFor = (origin: string) => (origin.startsWith("https:") ? secure : plain);
   const send: Transport = async (origin, target, init, wait) => {
-    leftToShare--;
     if (init.beginsSession || init.isRenewal) hasSession = true;
     if (setup.needsLoad) await setup.load();
     if (!setup.canBypass) return fetchWithLength(target, init, (sent) => fetching(origin, target, sent, wait));
@@ -85,7 +79,7 @@ export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   };
   send.endSessions = () => {
     hasSession = false;
-    if (sharesIdle()) for (const transport of [secure, plain, fetching]) transport.endSessions?.();
+    for (const transport of [secure, plain, fetching]) transport.endSessions?.();
   };
   send.close = () => {
     for (const transport of [secure, plain, fetching]) transport.close?.();
@@ -175,8 +169,8 @@ function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () =>
   let loading: Promise<void> | undefined;
   let dialer: Dialer | undefined;
   const load = async (): Promise<void> => {
-    const needed = [...(isSecure ? ["node:tls", "node:https"] : ["node:net", "node:http"]), "node:buffer", "node:timers"];
-    const [tls, https, { Buffer }, { setImmediate }] = await Promise.all(needed.map(importBuiltin));
+    const needed = [isSecure ? "node:tls" : "node:net", "node:buffer", "node:timers"];
+    const [https, tls, { Buffer }, { setImmediate }] = await Promise.all([importHTTP(isSecure ? "node:https" : "node:http"), ...needed.map(importBuiltin)]);
     modules = { tls, https, Buffer, setImmediate, isObserved: await detectObservers(https) };
   };
   const send: Transport = (address, target, init, wait, names) => {

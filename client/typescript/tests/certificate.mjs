@@ -19,11 +19,9 @@ for (const [address, options, cause] of [
   [url, { cert: "client.pem", key: "client.key" }, /cert is missing or not PEM/],
   [url.replace("https:", "http:"), { cert, key }, /begins with http:/],
 ]) {
-  assert.equal(new Client(address, options).timeout, 10_000); // these options are no error, since most nodes need neither
-  assert.match(warnings.pop(), cause);
+  const isNamed = (why) => why instanceof TypeError && cause.test(why.message) && ![cert, key].some((pem) => why.message.includes(pem.split("\n")[1]));
+  assert.throws(() => new Client(address, options), isNamed);
 }
-await assert.rejects(askOnce(new Client(url, { ca, cert })), Unavailable);
-assert.ok(!warnings.pop().includes(cert.split("\n")[1]));
 const otherKey = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
 for (const urls of [url, [url, url.replace("localhost", "127.0.0.1")]]) {
   for (const call of [askOnce, (db) => db.get("/a"), (db) => db.set("/a", ""), (db) => db.session(), (db) => db.mirror("/*"), (db) => db.register("/s", "a", "b:1")]) {

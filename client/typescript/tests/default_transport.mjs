@@ -27,11 +27,13 @@ const askTransport = async (client, method = "GET", path = "/a") => (await (awai
 for (let i = 0; i < 50; i++) await askTransport(connect()).then(() => sleep(0)); // `fetch` frees a connection in its next turn.
 assert.ok(sockets.size < 10, `50 clients have opened ${sockets.size} connections`);
 
-// A session or many requests give a client its own connections.
-const [holder, busy] = [connect(), connect()];
+// A client that has sent many requests still passes its connection on.
+sockets.clear();
+for (let clients = 0; clients < 4; clients++) for (let db = connect(), i = 0; i < 110; i++) assert.equal(await askTransport(db), "own");
+assert.equal(sockets.size, 1);
+
+const holder = connect();
 assert.deepEqual([await askTransport(holder, "POST", "/v1/sessions"), await askTransport(holder)], ["own", "own"]);
-for (let i = 0; i < 100; i++) await askTransport(busy);
-assert.equal(await askTransport(busy), "own");
 
 // The proxy removes the length. It compresses with `coding`, or else ends the answer with the connection. It forwards `share` of the body.
 const encoders = { gzip: zlib.gzipSync, deflate: zlib.deflateSync, br: zlib.brotliCompressSync };

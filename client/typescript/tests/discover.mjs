@@ -4,7 +4,10 @@ import { readFileSync } from "node:fs";
 import { Client, del, NoInstance, OldCopy, put } from "doozer-client";
 
 const table = JSON.parse(readFileSync(process.argv[2], "utf8"));
-const db = new Client(process.argv[3], { timeout: 60_000 });
+const connect = () => new Client(process.argv[3], { timeout: 60_000 });
+let db = connect();
+/** Closes the client, and replaces it. */
+const reopen = () => db.close().then(() => (db = connect()));
 const warnings = [];
 console.warn = (text) => warnings.push(text);
 const names = (instances) => instances.map(({ name }) => name);
@@ -79,7 +82,7 @@ async function followsChanges() {
 }
 
 async function endsItsLoops() {
-  for (const end of [({ stop }) => stop.abort(), ({ service }) => service.close(), () => db.close(), ({ updates }) => updates.return()]) {
+  for (const end of [({ stop }) => stop.abort(), ({ service }) => service.close(), reopen, ({ updates }) => updates.return()]) {
     for (const isWaiting of [false, true]) {
       const [service, stop] = [await db.discover("/services/none"), new AbortController()];
       const updates = service.updates({ signal: stop.signal });
@@ -94,7 +97,7 @@ async function endsItsLoops() {
 async function startsWithSavedCopy() {
   await db.set("/services/saved/a", "a:1");
   await db.discover("/services/saved", { save: "saved.json" });
-  await db.close();
+  await reopen();
 
   const real = globalThis.fetch;
   globalThis.fetch = () => Promise.reject(new Error("the network is down"));
@@ -138,6 +141,6 @@ async function keepsServersWhileRelisting() {
 for (const test of [parsesTheTable, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
   warnings.length = 0;
   await test();
-  await db.close();
+  await reopen();
 }
 console.log("all is well");

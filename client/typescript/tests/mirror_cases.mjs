@@ -5,6 +5,8 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import * as doozer from "doozer-client";
 
+console.warn = () => undefined; // of denials
+
 /** Returns a client that has had an answer. On a busy machine, a new one would rightly ask twice. */
 function connect(server) {
   const db = new doozer.Client(`http://127.0.0.1:${server.address().port}`, { timeout: 60_000 });
@@ -85,15 +87,9 @@ async function startNode(steps) {
   return node;
 }
 
-/** A mirror that has ended does not show old files. */
-async function checkEnd(mirror, changes, name) {
-  await assert.rejects(
-    async () => {
-      assert.ok((await changes.next()).done);
-      mirror.get("/m/a");
-    },
-    (why) => why.name === name && mirror.problem === why,
-  );
+/** A mirror that has ended, or whose files are forbidden, does not show old files. */
+function checkHidden(mirror, name) {
+  assert.throws(() => mirror.get("/m/a"), (why) => why.name === name && mirror.problem === why);
 }
 
 const textOf = (file) => file?.text ?? null;
@@ -109,7 +105,8 @@ for (const test of JSON.parse(readFileSync(process.argv[2], "utf8")).mirrors) {
   for (const step of later) {
     steps.put(step);
     if (step.error) {
-      await checkEnd(mirror, changes, step.error);
+      await assert.rejects(mirror.wait(Number.MAX_SAFE_INTEGER), { name: step.error });
+      checkHidden(mirror, step.error);
     } else if (step.differences) {
       const { value } = await changes.next();
       const got = value.map(({ path, old, now }) => [path, [textOf(old), textOf(now)]]);
@@ -123,7 +120,8 @@ for (const test of JSON.parse(readFileSync(process.argv[2], "utf8")).mirrors) {
   assert.ok(!waiting || (await waiting).done);
   mirror.close();
   steps.put(undefined);
-  await checkEnd(mirror, changes, later.at(-1).error ?? "DoozerError");
+  assert.ok((await changes.next()).done);
+  checkHidden(mirror, "DoozerError");
   node.close();
   node.closeAllConnections();
 }

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { EventEmitter } from "node:events";
 import https from "node:https";
-import { syncBuiltinESMExports } from "node:module";
 import { Client, checkHTTP, Unavailable } from "doozer-client";
 import { ignoreStalls } from "./stalls.mjs";
 
@@ -15,7 +14,6 @@ const { request } = https;
 /** Replaces `https.request`, as mocks do. */
 function install(wrapper) {
   https.request = wrapper;
-  syncBuiltinESMExports();
 }
 
 // A wrapper can change requests, whether it comes before or after a client's first call.
@@ -43,6 +41,22 @@ for (const [event, timeout] of [["close", 600_000], ["nothing", 50]]) {
     return mute;
   });
   await assert.rejects(connect().ask("GET", "/a", {}, { node: 0, timeout }), Unavailable);
+  install(request);
+}
+
+// An abort ends a stream although the runtime has reported "close" for its request, as Bun 1.3 does.
+{
+  let sent;
+  install((...given) => {
+    sent = request(...given);
+    return sent;
+  });
+  const stop = new AbortController();
+  const endless = await connect().ask("GET", "/endless", {}, { stream: true, node: 0, signal: stop.signal });
+  sent.emit("close");
+  stop.abort();
+  assert.ok(sent.destroyed);
+  await assert.rejects(endless.text());
   install(request);
 }
 

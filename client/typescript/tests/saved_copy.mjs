@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { Client, Denied, OldCopy, Rejected, Unavailable } from "doozer-client";
 import { FakeNode, until } from "./fake_node.mjs";
-import { ignoreStalls } from "./stalls.mjs";
+import { ignoreStalls, skip } from "./stalls.mjs";
 
 ignoreStalls();
 const DAY = 86_400_000;
@@ -84,6 +84,26 @@ async function checkStart(node) {
   Date.now = now;
 }
 
+/** The waits of a client's mirrors overlap, also if they begin one after the other. An answer begins the count again. */
+async function checkOverlap(node) {
+  await saveOnce(node);
+  node.refusals.set("/", down);
+  const db = connect(node, { timeout: DAY });
+  const first = await db.mirror("/m/*", { save, wait: 0 });
+  await until("the first mirror has failed", () => db.nodes.silence.lengthAt(performance.now()) > 0);
+  for (let i = 0; i < 120; i++) {
+    skip(5000);
+    await assert.rejects(db.ask("GET", "/v1/files/a", {}, { node: 0 }), Unavailable);
+  }
+  const late = await db.mirror("/m/*", { save, wait: 600_000, signal: AbortSignal.timeout(60_000) });
+  assert.ok(first.problem instanceof OldCopy && late.problem instanceof OldCopy);
+
+  node.refusals.clear();
+  await db.get("/a");
+  assert.equal(db.nodes.silence.lengthAt(performance.now()), 0);
+  await db.close();
+}
+
 /** No mirror uses the copy of another source, a damaged one, or one that others may have written. */
 async function checkUnusable(node) {
   await saveOnce(node);
@@ -129,8 +149,10 @@ async function checkRefusal(node) {
     const mirror = await begin(node, isDown ? 0 : 60_000);
     node.refusals.set("/", denied);
     node.stream.destroy();
-    await assert.rejects(mirror.changes().next(), Denied);
-    assert.deepEqual(fs.readdirSync("copies"), []);
+    await until("the copy is deleted", () => mirror.problem && fs.readdirSync("copies").length === 0);
+    assert.ok((mirror.problem.cause ?? mirror.problem) instanceof Denied);
+    assert.equal(mirror.get("/m/a").text, "1");
+    mirror.close();
   }
 }
 
@@ -181,8 +203,8 @@ async function checkRejected(node) {
   await assert.rejects(mirror.wait(node.set("/m/a", "{")), Rejected);
   node.refusals.set("/", denied);
   node.stream.destroy();
-  await assert.rejects(mirror.changes(mirror.view).next(), Denied);
-  assert.deepEqual(fs.readdirSync("copies"), []);
+  await until("the copy is deleted", () => mirror.problem instanceof Denied && fs.readdirSync("copies").length === 0);
+  mirror.close();
 }
 
 /** A copy keeps no file that has become hidden, also if no state follows, or none passes. */
@@ -247,7 +269,7 @@ async function checkOtherFile(node) {
   assert.equal(saved().db, "mine");
 }
 
-const checks = [checkContent, checkSecrets, checkStart, checkUnusable, checkRefusal, checkPlaces, checkRejected, checkHidden];
+const checks = [checkContent, checkSecrets, checkStart, checkOverlap, checkUnusable, checkRefusal, checkPlaces, checkRejected, checkHidden];
 for (const check of [...checks, checkSurvival, checkOtherFile]) {
   process.chdir(fs.mkdtempSync("check"));
   fs.mkdirSync("copies");

@@ -1,6 +1,6 @@
 // Checks semaphores. The argument is the address of a proxy that refuses watches, so a holder has to read its place.
 import assert from "node:assert/strict";
-import { Client, Locked } from "doozer-client";
+import { Client, Locked, SessionLost } from "doozer-client";
 import { until } from "./fake_node.mjs";
 
 const db = new Client(process.argv[2], { timeout: 60_000 });
@@ -18,5 +18,27 @@ assert.equal(await Promise.race([second.waitLost(3000), waiter]), false); // alt
 await db.delete(second.check.path);
 assert.ok((await second.waitLost()) && first.held);
 assert.ok(first.token < second.token && second.token < (await waiter).token);
+
+// The tasks of one session hold a semaphore together. Further tasks wait, and cost no session.
+const countSessions = async () => (await db.list("/ctl/sess")).length;
+const before = await countSessions();
+const held = await Promise.all([1, 2, 3].map(() => a.semaphore("/tasks", 3)));
+await db.commit(...held.map((lock) => lock.check));
+assert.equal(new Set(held.map((lock) => lock.token)).size, 3);
+for (const session of [a, b]) await assert.rejects(session.semaphore("/tasks", 3, 0), Locked);
+const stop = new AbortController();
+const aborted = assert.rejects(a.semaphore("/tasks", 3, { signal: stop.signal }), { name: "AbortError" });
+const [fourth, fifth] = [a.semaphore("/tasks", 3), a.semaphore("/tasks", 3)];
+const ended = assert.rejects(fifth, SessionLost);
+stop.abort();
+await aborted;
+await held[1].release();
+held[1] = await fourth;
+await until("the session of the released place has ended", async () => (await countSessions()) === before + 2);
+
+// All places end with the session.
+await a.close();
+await ended;
+assert.deepEqual([held.map((lock) => lock.held), await db.list("/tasks"), await countSessions()], [[false, false, false], [], before - 1]);
 await db.close();
 console.log("all is well");

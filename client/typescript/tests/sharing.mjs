@@ -132,7 +132,7 @@ async function checkBudget(db, keep, carried) {
   assert.deepEqual([used(), db.sharing.budget.used], [0, 0]);
 }
 
-/** Closing ends all that is open or being opened, and leaves the client usable. */
+/** Closing ends all that is open or being opened, and single reads still work. */
 async function checkClose(db) {
   const [mirror, listed, session] = [await db.mirror(`${dir}/close`), await db.register(dir, "closed", ""), await db.session()];
   const lock = await session.lock(`${dir}/closed-lock`);

@@ -1,6 +1,7 @@
 // Tries each public call with the mistakes that its signature allows. Each gives an error, or one warning. The argument is a node.
 import assert from "node:assert/strict";
 import { Client, check, checkHTTP, del, put } from "doozer-client";
+import { until } from "./fake_node.mjs";
 
 const url = process.argv[2];
 const warnings = [];
@@ -20,7 +21,8 @@ const brief = async (opening) => (await opening).close();
 const free = async (locking) => (await locking).release();
 const register = (...more) => brief(db.register("/services/x", "a", "a:1", ...more));
 const run = async () => true;
-let copies = 0; // a start from an existing copy would warn, too
+const gone = new Client(url);
+await gone.close();
 
 const errors = [
   // Paths and globs
@@ -123,6 +125,54 @@ const errors = [
   [() => checkHTTP("localhost/health"), /http:\/\/host:port/],
   [async () => (await db.register("/services/x", "b", "b:1")).drain("5s"), /milliseconds/],
 
+  // Calls that would work, but not as they are meant
+  [() => db.walk(["/dir/*", "/b/*"]), /takes one glob/],
+  [() => db.walk(""), /glob is empty/],
+  [() => db.leader("/dir/a"), /is a file, so it has no leader/],
+  [() => first(db.leaders("/services/www/a")), /is a file, so it has no leader/],
+  [() => mirror.get("/a"), /can never have \/a/],
+  [async () => (await db.mirror("/dir/**")).get("/dir/*"), /can never have/],
+  [() => brief(db.register("/services/x", "eu/a", "a:1")), /has a slash/],
+  [() => brief(db.register("/services", "x1", "a:1")), /belongs to no service/],
+  [() => new Client(url, { user: "web" }), /new Client has no option user/],
+  [() => Client.fromFile(undefined, { secret: "s" }), /fromFile has no option secret/],
+  [() => db.commit(put("/b", ""), { signal, durable: true }), /commit has no option durable/],
+  [() => db.get("/dir/a", { timeout: 5000 }), /get has no option timeout/],
+  [() => db.set("/b", "", { revision: 0 }), /set has no option revision: it takes \{ rev, durable, ttl, signal \}/],
+  [() => db.set("/b", "", { session }), /set has no option session/],
+  [() => db.delete("/b", { recursive: true }), /delete has no option recursive/],
+  [() => db.list("/dir", { rev }), /list has no option rev/],
+  [() => db.walk("/dir/*", { rev }), /walk has no option rev/],
+  [() => db.leader("/busy", { rev }), /leader has no option rev/],
+  [() => db.watch("/dir/*", { from: rev }).return(), /watch has no option from/],
+  [() => db.watch("/dir/*", signal).return(), /watch has an argument/],
+  [() => first(db.follow("/dir/*", { rev })), /follow has no option rev/],
+  [() => first(db.follow("/dir/*", rev)), /follow has an argument/],
+  [() => first(db.leaders("/busy", { timeout: 5000 })), /leaders has no option timeout/],
+  [() => brief(db.mirror("/dir/*", { rev })), /mirror has no option rev/],
+  [() => mirror.value, /has no check/],
+  [() => mirror.wait(rev, { timeout: 5000 }), /mirror.wait takes a number/],
+  [() => brief(db.discover("/services/www", { tags: ["eu"] })), /discover has no option tags/],
+  [() => first(service.updates(signal)), /updates has an argument/],
+  [() => brief(db.session({ ttl: 30 })), /session has no option ttl/],
+  [() => session.set("/id", "", { ttl: 30 }), /session.set has no option ttl/],
+  [() => session.set("/id", "", 0), /session.set has an argument/],
+  [() => free(session.lock("/job", { holders: 2 })), /lock has no option holders/],
+  [() => free(session.lock("/job", 5000, { signal })), /lock has no option signal/],
+  [() => free(session.semaphore("/pool", 2, 5000, signal)), /semaphore has an argument/],
+  [() => free(session.campaign("/leader", "", { wait: 5000 })), /campaign has no option wait/],
+  [() => busy.waitLost({ signal }), /waitLost takes a number/],
+  [() => session.waitChange("alive", { signal }), /waitChange takes a number/],
+  [() => register(undefined, { ttl: 30 }), /register has no option ttl/],
+  [() => register({ run, intervall: 1000 }), /health check has no option intervall/],
+  [() => checkHTTP(url, 5000), /checkHTTP has an argument/],
+  [() => brief(db.mirror("/dir/*", { save: "copy.json", wait: 3 })), /for 3 s, write 3000/],
+  [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],
+  [() => brief(db.session({ lease: 10_000 })), /lease is in seconds.*write 10$/],
+  [() => db.set("/b", "", { ifMatch: rev, ttl: 30 }), /set has no option ifMatch/],
+  [async () => (await db.mirror("/dir/*", { check: () => true })).value, /gives no value/],
+  [async () => (await db.mirror("/dir/*", { check: () => true })).view.value, /gives no value/],
+
   // Use after the end
   [() => closed.lock("/job"), /has ended/],
   [() => closed.set("/id", ""), /has ended/],
@@ -132,63 +182,20 @@ const errors = [
   [() => shut.changes(), /is closed/],
   [() => left.instances, /is closed/],
   [() => left.updates(), /is closed/],
+  [() => gone.session(), /client is closed/],
+  [() => gone.mirror("/dir/*"), /client is closed/],
+  [() => gone.discover("www"), /client is closed/],
+  [() => gone.register("x", "a", "a:1", undefined, { background: true }), /client is closed/],
+  [() => gone.lead("/leader", run), /client is closed/],
+  [() => gone.watch("/dir/*"), /client is closed/],
 ];
 
 const warned = [
-  // Paths and globs
-  [() => db.walk(["/dir/*", "/b/*"]), /takes one glob/],
-  [() => db.walk(""), /empty glob/],
-  [() => db.leader("/dir/a"), /is a file, so it has no leader/],
-  [() => first(db.leaders("/services/www/a")), /is a file, so it has no leader/],
-  [() => mirror.get("/a"), /can never have \/a/],
-  [async () => (await db.mirror("/dir/**")).get("/dir/*"), /can never have/],
   [() => brief(db.discover("/services")), /did you mean "\/services\/www"/],
-  [() => brief(db.register("/services/x", "eu/a", "a:1")), /has a slash/],
-  [() => brief(db.register("/services", "x1", "a:1")), /belongs to no service/],
-
-  // Options of a sister call, and misspelt ones
-  [() => new Client(url, { user: "web" }), /new Client ignores the option user/],
-  [() => Client.fromFile(undefined, { secret: "s" }), /fromFile ignores the option secret/],
-  [() => db.commit(put("/b", ""), { signal, durable: true }), /commit ignores the option durable/],
-  [() => db.get("/dir/a", { timeout: 5000 }), /get ignores the option timeout/],
-  [() => db.set("/b", "", { revision: 0 }), /set ignores the option revision: it takes \{ rev, durable, ttl, signal \}/],
-  [() => db.set("/b", "", { session }), /set ignores the option session/],
-  [() => db.delete("/b", { recursive: true }), /delete ignores the option recursive/],
-  [() => db.list("/dir", { rev }), /list ignores the option rev/],
-  [() => db.walk("/dir/*", { rev }), /walk ignores the option rev/],
-  [() => db.leader("/busy", { rev }), /leader ignores the option rev/],
-  [() => db.watch("/dir/*", { from: rev }).return(), /watch ignores the option from/],
-  [() => db.watch("/dir/*", signal).return(), /watch ignores an argument/],
-  [() => first(db.follow("/dir/*", { rev })), /follow ignores the option rev/],
-  [() => first(db.follow("/dir/*", rev)), /follow ignores an argument/],
-  [() => first(db.leaders("/busy", { timeout: 5000 })), /leaders ignores the option timeout/],
-  [() => brief(db.mirror("/dir/*", { rev })), /mirror ignores the option rev/],
   [() => brief(db.mirror("/dir/*", { wait: 5000 })), /no effect without save/],
-  [() => mirror.value, /has no check/],
-  [() => mirror.wait(rev, { timeout: 5000 }), /mirror.wait takes a number/],
-  [() => brief(db.discover("/services/www", { tags: ["eu"] })), /discover ignores the option tags/],
-  [() => first(service.updates(signal)), /updates ignores an argument/],
-  [() => brief(db.session({ ttl: 30 })), /session ignores the option ttl/],
-  [() => session.set("/id", "", { ttl: 30 }), /session.set ignores the option ttl/],
-  [() => session.set("/id", "", 0), /session.set ignores an argument/],
-  [() => free(session.lock("/job", { holders: 2 })), /lock ignores the option holders/],
-  [() => free(session.lock("/job", 5000, { signal })), /lock ignores the option signal/],
-  [() => free(session.semaphore("/pool", 2, 5000, signal)), /semaphore ignores an argument/],
-  [() => free(session.campaign("/leader", "", { wait: 5000 })), /campaign ignores the option wait/],
-  [() => busy.waitLost({ signal }), /waitLost takes a number/],
-  [() => session.waitChange("alive", { signal }), /waitChange takes a number/],
-  [() => register(undefined, { ttl: 30 }), /register ignores the option ttl/],
-  [() => register({ run, intervall: 1000 }), /health check ignores the option intervall/],
-  [() => checkHTTP(url, 5000), /checkHTTP ignores an argument/],
-  [() => register({ run: async () => new Response("", { status: 500 }) }), /failed response/],
-
-  // Seconds and milliseconds
   [() => new Client(url, { timeout: 5 }), /for 5 s, write 5000/],
-  [() => brief(db.mirror("/dir/*", { save: `copy${copies++}.json`, wait: 3 })), /for 3 s, write 3000/],
   [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
   [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
-  [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],
-  [() => brief(db.session({ lease: 10_000 })), /lease is in seconds.*write 10$/],
 ];
 
 const quiet = [
@@ -202,8 +209,10 @@ const quiet = [
   () => brief(db.register("/services", "x/a", "a:1")),
   () => brief(db.register("/workers", "eu/a", "a:1")),
   () => register({ run, interval: 1000, failures: 2 }),
-  () => register({ run, interval: 50, database: "main" }),
-  () => new Client(url, { urls: url, timeout: 60_000 }),
+  () => register({ run, interval: 50 }),
+  () => gone.get("/dir/a"),
+  async () => (await db.mirror("/dir")).get("/dir/b"),
+  async () => (await db.mirror("/dir/*", { check: () => true })).get("/dir/a"),
   () => db.set("/c", "").then(async () => db.delete("/c", await db.get("/c"))),
   () => brief(db.session({ lease: 3000 })),
   () => brief(db.session({ lease: 30, label: "test", persistent: true })),
@@ -225,5 +234,15 @@ for (const [call, message] of errors) {
   else if (why.message.endsWith("/dir/a)") && (why.detail.includes("/") || !why.stack.includes(why.message))) problems.push(`${call}: ${why.detail}, ${why.stack}`);
 }
 assert.deepEqual(problems, []);
+assert.deepEqual((await db.walk("/b")).files, []);
+
+// Only true, no result and a response that is ok pass a health check.
+const results = [[true], [undefined], [new Response("")], [false, /returned false/], [new Response("", { status: 500 }), /status 500/], [0, /type number/], [null, /null/], [{ status: 1 }, /type object/]];
+await Promise.all(results.map(async ([result, reason], at) => {
+  const { path } = await db.register("results", String(at), "a:1", { run: async () => result });
+  const textAt = async (glob) => (await db.walk(glob)).files[0]?.text ?? "";
+  await until(`${path} has its result`, async () => (reason ?? /^a:1$/).test(await textAt(reason ? `/ctl/unhealthy${path}` : path)));
+  assert.equal(await textAt(path), reason ? "" : "a:1");
+}));
 await db.close();
 console.log("all is well");

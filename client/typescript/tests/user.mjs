@@ -55,9 +55,12 @@ await replaced.return();
 delete db.walk;
 
 const text = readFileSync("shop.json", "utf8");
+const warnings = [];
+console.warn = (line) => warnings.push(line);
 await admin.delete("/ctl/user/web");
-await assert.rejects(mirror.changes(mirror.view).next(), Denied);
-assert.ok(!existsSync("shop.json"));
+await until("the copy is deleted", () => mirror.problem instanceof Denied && !existsSync("shop.json"));
+mirror.close();
+assert.match(warnings.join("\n"), /^doozer: the mirror of \/shop\/\*\* is not live, .* the secret of this client is wrong.*$/);
 
 // A refusal deletes only a copy of this cluster.
 for (const mark of ["", "OTHER"]) {

@@ -72,10 +72,10 @@ func bundleExamples(t *testing.T) []byte {
 		code += block[1]
 	}
 
-	addresses := regexp.MustCompile(`new Client\("[^"]*"\)`)
+	addresses := regexp.MustCompile(`new Client\("[^"]*"`)
 	assert.Equal(t, 1, len(addresses.FindAllString(code, -1)), code)
 	source := filepath.Join(dir, "example.ts")
-	assert.Equal(t, nil, os.WriteFile(source, []byte(addresses.ReplaceAllString(code, "new Client(location.origin)")),
+	assert.Equal(t, nil, os.WriteFile(source, []byte(addresses.ReplaceAllString(code, "new Client(location.origin")),
 		0o600))
 	result := api.Build(api.BuildOptions{EntryPoints: []string{source}, Bundle: true, Format: api.FormatESModule})
 	assert.Equal(t, 0, len(result.Errors), result.Errors)

@@ -34,6 +34,7 @@ func TestTypeScriptLead(t *testing.T) {
 func TestTypeScriptLeaderExample(t *testing.T) {
 	t.Parallel()
 	dir, h := webtest.BundleTypeScript(t, "examples/leader.mjs"), webtest.StartHost(t)
+	assert.T(t, strings.Contains(webtest.ReadFile(t, clients+"/typescript/README.md"), webtest.ReadFile(t, dir+"/leader.mjs")))
 	cmd := exec.Command("node", dir+"/leader.mjs", h.URL(), "web7")
 	leader, err := testcluster.Start("the example", cmd)
 	assert.Equal(t, nil, err)

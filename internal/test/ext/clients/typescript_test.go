@@ -110,20 +110,40 @@ func TestTypeScriptResendsAndHedges(t *testing.T) {
 	runNodeTest(t, "resend.mjs")
 }
 
-func TestTypeScriptClientAsUser(t *testing.T) {
-	t.Parallel()
-	const adminSecret, userSecret = "secret-of-the-cluster", "secret-of-the-user-web"
+// startNodeWithLogins starts a node that demands logins, and returns its URL and the cluster's secret.
+func startNodeWithLogins(t *testing.T) (url, adminSecret string) {
+	t.Helper()
+	adminSecret = "secret-of-the-cluster"
 	cmd := exec.Command("doozerd", "-l", "127.0.0.1:0", "-w", "127.0.0.1:0")
 	cmd.Env = append(os.Environ(), "DOOZER_RWSECRET="+adminSecret, "DOOZER_ROSECRET=secret-for-reads-only")
 	node, err := testcluster.Start("doozerd", cmd)
 	assert.Equal(t, nil, err)
-	defer node.Kill()
+	t.Cleanup(node.Kill)
 	n, err := node.AwaitNode(t.Context())
 	assert.Equal(t, nil, err)
+	return n.Web, adminSecret
+}
 
+func TestTypeScriptHealsAfterDenials(t *testing.T) {
+	t.Parallel()
+	url, adminSecret := startNodeWithLogins(t)
+	args := []string{url, adminSecret}
+	for _, id := range []string{"2", "3"} {
+		text := strings.Repeat(id, 26) // in the form of a generated secret
+		secret, err := rights.NewSecret(id, text)
+		assert.Equal(t, nil, err)
+		args = append(args, text, secret.String())
+	}
+	runNodeTest(t, "healing.mjs", args...)
+}
+
+func TestTypeScriptClientAsUser(t *testing.T) {
+	t.Parallel()
+	const userSecret = "secret-of-the-user-web"
+	url, adminSecret := startNodeWithLogins(t)
 	secret, err := rights.NewSecret("1", userSecret)
 	assert.Equal(t, nil, err)
-	runNodeTest(t, "user.mjs", n.Web, adminSecret, userSecret, secret.String()+"\n")
+	runNodeTest(t, "user.mjs", url, adminSecret, userSecret, secret.String()+"\n")
 }
 
 // The service of the README follows its settings, starts while its node is out of reach, and is

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from . import _transaction
 from ._attempts import Attempts
-from ._errors import NotFound, error_of
+from ._errors import DoozerError, NotFound, error_of
 from ._inbox import Budget
 from ._nodes import Nodes
 from ._request import Answer, Query, file_url

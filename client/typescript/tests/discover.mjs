@@ -113,7 +113,7 @@ async function startsWithSavedCopy() {
 async function keepsServersWhileRelisting() {
   await db.commit(put("/services/back/a", "a:1"), put("/services/back/b", "b:1"));
   await db.discover("back", { save: "back.json" });
-  await db.close();
+  await reopen();
   await db.commit(del("/services/back/a"), del("/services/back/b"), put("/services/back/c", "c:1"));
 
   const real = globalThis.fetch;

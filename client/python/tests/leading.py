@@ -93,8 +93,8 @@ def check_close(threads: ThreadPoolExecutor) -> None:
 
 
 def check_errors(threads: ThreadPoolExecutor) -> None:
-    """A return or an outage in the work leads to the next term. Another error of the work ends the call, and so does a bad path."""
-    results: list[BaseException | None] = [KeyError("a bug"), doozer.OutcomeUnknown("down"), None]
+    """A return, an outage or a denial in the work leads to the next term. Another error of the work ends the call, and so does a bad path."""
+    results: list[BaseException | None] = [KeyError("a bug"), doozer.OutcomeUnknown("down"), doozer.Denied("a rule", status=403), None]
 
     def work(_: doozer.Lock) -> None:
         if result := results.pop():

@@ -34,6 +34,19 @@ def denial_of(call: Callable[[], object]) -> str:
     return ""
 
 
+def check_unlisting(admin: doozer.Client, db: doozer.Client) -> None:
+    """A server that falls ill leaves the list although a rule forbids its writes, and returns with its health and its permission."""
+    health = [True]
+    with db.register("sick", "a", "a:1", doozer.HealthCheck(lambda _: health[0], interval=0.05, timeout=60, failures=1)):
+        until(lambda: admin.walk("/services/sick/*").files)
+        administer("user", "rule", "app", "read", "/services/sick/**")
+        health[0] = False
+        until(lambda: not admin.walk("/services/sick/*").files)
+        health[0] = True
+        administer("user", "rule", "app", "write", "/services/sick/**")
+        until(lambda: admin.walk("/services/sick/*").files)
+
+
 def check_healing(folder: str) -> None:
     """A mirror, a discovery and a background registration outlive a wrong rule, and a client file that comes after the old secret is gone."""
     admin = doozer.Client(sys.argv[1], secret=os.environ["DOOZER_RWSECRET"], timeout=60)
@@ -57,6 +70,8 @@ def check_healing(folder: str) -> None:
         administer("user", "rule", "app", "read", "/app/**")
         administer("user", "rule", "app", "write", "/services/**")
         until(lambda: mirror.value == "two" and service.problem is None and service.active and os.path.exists(copy))
+
+        check_unlisting(admin, db)
 
         administer("user", "secret", "app", "-urls", sys.argv[1], "-save", file + ".new")
         administer("user", "secret", "app", "remove", "-f")

@@ -221,9 +221,9 @@ class Client(RegisteringClient):
         work gets the leadership as a Lock, and has to return soon after its attribute held becomes false: see Lock.wait_lost. When work
         returns, the program resigns, and campaigns again. Other clients can read value, such as an address. lease is as in Client.session.
 
-        The call continues through outages, restores and refused logins. It resigns and returns after stop is set or the client is closed.
-        It resigns and raises after KeyboardInterrupt or SystemExit, and after an error of work. Only an error that an outage or the end of
-        the leadership can explain is logged instead.
+        The call continues through outages, restores and denials. It resigns and returns after stop is set or the client is closed.
+        It resigns and raises after KeyboardInterrupt or SystemExit, and after an error of work. Only Denied, and an error that an outage or
+        the end of the leadership can explain, are logged instead.
         """
         if not callable(work) or inspect.iscoroutinefunction(work):
             raise TypeError("work is a function that takes the leadership: an async function needs doozer.AsyncClient")

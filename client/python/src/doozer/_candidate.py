@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 
 from ._attempts import Attempts, Backoff
 from ._client import BaseClient
-from ._errors import OUTAGES, DoozerError
+from ._errors import OUTAGES, Denied, DoozerError
 from ._request import check_path
 from ._runtime import Flag
 from ._session import BaseLock, BaseSession
@@ -88,11 +88,11 @@ class BaseCandidate(ABC):
         return None if self._stopped.is_set else self._leadership
 
     async def _serve(self, leadership: BaseLock) -> None:
-        """Run the work. Raise its error, unless an outage or the end of the leadership can explain that error."""
+        """Run the work. Raise its error, unless an outage, a denial or the end of the leadership can explain that error."""
         try:
             await self._work(leadership)
         except Exception as why:
-            if not isinstance(why, OUTAGES) and await self._still_leads(leadership):
+            if not isinstance(why, (Denied, *OUTAGES)) and await self._still_leads(leadership):
                 raise
             self._log_problem("has lost its term, and campaigns again", why)
 

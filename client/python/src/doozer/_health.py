@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
 from ._secret import SecretText
-from ._slips import note_milliseconds
+from ._slips import check_seconds
 from ._threads import Threads, run_blocking
 
 log = logging.getLogger(__package__)
@@ -54,8 +54,8 @@ class HealthCheck:
             raise TypeError(f"run is a function, not {type(run).__name__}: for a URL, use HealthCheck.http")
         if not (interval > 0 and timeout > 0 and failures >= 1):
             raise ValueError("interval and timeout are seconds above 0, and failures is at least 1")
-        note_milliseconds("interval", interval)
-        note_milliseconds("timeout", timeout)
+        check_seconds("interval", interval)
+        check_seconds("timeout", timeout)
         self.run, self.interval, self.timeout, self.failures = run, interval, timeout, failures
 
     @classmethod

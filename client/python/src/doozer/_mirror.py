@@ -19,7 +19,7 @@ from ._relisting import RELISTING, is_relisting, lacks_instance
 from ._request import check_path
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
-from ._slips import GlobGuard, note_milliseconds
+from ._slips import GlobGuard, check_seconds
 from ._stream import Change
 from ._values import check_glob, check_rev, wait_limit
 from ._watch import BaseWatch
@@ -135,7 +135,7 @@ class BaseMirror:
             raise ValueError("wait is a number of seconds above 0")
         if check is not None and (not callable(check) or inspect.iscoroutinefunction(check)):
             raise TypeError("check is a function that takes a view, and is not async")
-        note_milliseconds("wait", wait)
+        check_seconds("wait", wait)
 
         self._client, self._glob, self._parse = client, glob, check
         self._files_glob = glob  # the glob to send to a node; it differs once a node has said that glob is a directory

@@ -13,14 +13,14 @@ from collections.abc import Sequence
 
 from ._attempts import Backoff
 from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
+from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
 from ._health import HealthCheck, Monitor
 from ._instance import SERVICES, directory_of, has_port, why_left_out
 from ._leftovers import note_holder
 from ._request import check_path
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
-from ._slips import note_milliseconds, warn_once
+from ._slips import check_seconds, warn_once
 from ._timeouts import RECONNECT_PAUSE
 from ._values import ANY, MISSING
 from ._watch import BaseWatch
@@ -83,6 +83,7 @@ class BaseRegistration:
         self._session: BaseSession | None = None
         self._written: tuple[str, bytes] | None = None  # the path and the content of the file as last written or read; None if unknown
         self._rev = 0  # a revision at which _written was true; 0 before the first write
+        self._is_listed = False  # true if the latest successful write has listed the server, and _unlist_by_session has not run since
         self._watcher: tuple[Job, BaseWatch] | None = None
         self._closed = Flag(self._runtime)
         self._ending = self._runtime.signal()
@@ -131,7 +132,7 @@ class BaseRegistration:
         return [f"the registration {self.path}"] if self._rev and not self._closed.is_set else []
 
     def _note_entered(self) -> None:
-        if self._closed.is_set and not self.replaced and self.problem is None:
+        if self._closed.is_set and not self.replaced:
             raise DoozerError(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
 
     def _wanted(self) -> tuple[str, bytes]:
@@ -179,7 +180,7 @@ class BaseRegistration:
         path, content = wanted = self._wanted()
         has_note = self._monitor is not None or self._is_marked
         if not has_note and not checks:
-            self._rev, self._written = await session._set(path, content), wanted
+            self._note_written(await session._set(path, content), wanted)
             return
         other = self.path if path != self.path else UNHEALTHY + self.path
         steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
@@ -187,11 +188,14 @@ class BaseRegistration:
             with_value = path != self.path and len(self.value) <= MAX_NOTED_VALUE
             steps = NotedSteps(steps, CHECK_MARK + (self.value if with_value else b""))
         try:
-            self._rev, self._written = await self.client._transact(steps, repeatable), wanted
+            self._note_written(await self.client._transact(steps, repeatable), wanted)
         except Mismatch:
             await session._renew()  # A check has failed. The renewal finds out whether the cluster has ended the session.
             await self._read_mark()
             raise
+
+    def _note_written(self, rev: int, file: tuple[str, bytes]) -> None:
+        self._rev, self._written, self._is_listed = rev, file, file[0] == self.path
 
     async def _read_mark(self) -> None:
         """Read the drain mark, to learn whether an operator has taken the server out of rotation."""
@@ -233,7 +237,7 @@ class BaseRegistration:
             # The value of the server's own file is not compared, because the program may write a new one.
             is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])
             if is_right and owner and owner.text == self._names[-1] and not self._lacks_session:
-                self._rev, self._written = rev, wanted
+                self._note_written(rev, wanted)
                 return
             break
         await self._write(*unchanged)
@@ -254,8 +258,8 @@ class BaseRegistration:
                 if type(why) is not type(self.problem) and not self._closed.is_set:
                     log.warning("%s may not be registered: %s", self.path, why)
                 self.problem = why
-                if not self._rev and (why.code == "BAD_PATH" or why.status == 413):
-                    break  # No cluster accepts this path or value.
+                if not isinstance(why, (SessionLost, Mismatch, *OUTAGES)):
+                    await self._unlist_by_session()
                 await self._closed.wait(backoff.next_pause())
             else:
                 self.problem = None
@@ -263,6 +267,12 @@ class BaseRegistration:
                 if not self._closed.is_set:
                     await self._wake.wait(1.0)
         await self._runtime.finish(self._end())
+
+    async def _unlist_by_session(self) -> None:
+        """End the session of a listed server that is unhealthy or drained. That deletes its file, although the nodes refuse its writes."""
+        if self._is_listed and self._wanted()[0] != self.path and self._session is not None:
+            self._is_listed = False
+            await self._runtime.finish(self._session._close())
 
     async def _update(self) -> None:
         """Ensure that the wanted file exists and is watched.
@@ -333,6 +343,6 @@ class BaseRegistration:
     async def _drain(self, seconds: float) -> None:
         if not 0 <= seconds < math.inf:
             raise ValueError(f"the time to drain is a number of seconds from 0 on, not {seconds}")
-        note_milliseconds("the time to drain", seconds)
+        check_seconds("the time to drain", seconds)
         await self._runtime.finish(self._close())
         await self._runtime.sleep(seconds)

@@ -24,7 +24,7 @@ from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AT_ONCE, Query, file_url
 from ._runtime import Flag, Job, Signal
-from ._slips import note_lease, warn_once
+from ._slips import check_lease, warn_once
 from ._stamps import Claim
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
@@ -110,7 +110,7 @@ class BaseSession:
 
     async def _begin(self, lease: int | None, label: str, attempts: Attempts | None = None) -> None:
         """Create the session, and its jobs."""
-        note_lease(lease)
+        check_lease(lease)
         self._options = lease, label
         await note_holder(self, self._runtime)
         creation = attempts or Attempts(self._runtime)

@@ -24,19 +24,32 @@ def warn_once(text: str) -> None:
     log.warning("%s", text)
 
 
-def note_milliseconds(name: str, seconds: object) -> None:
-    """Warn of a time in seconds that looks like milliseconds, such as 5000 or 30000, but not 3600 or 86400.
+def _hint_at_unit(name: str, seconds: object) -> str:
+    """Return a message for a time in seconds that looks like milliseconds, such as 5000 or 30000, but not 3600 or 86400. Otherwise return "".
 
     This is only for times that are normally short. The lifetime of a file, or the wait for a lock, can have any length.
     """
     if isinstance(seconds, (int, float)) and 1000 <= seconds <= MAX_MILLISECONDS and seconds % 500 == 0 and seconds % 3600:
-        warn_once(f"{name} is in seconds, so {seconds:g} is {seconds / 60:.0f} minutes: for {seconds:g} ms, write {seconds / 1000:g}")
+        return f"{name} is in seconds, so {seconds:g} is {seconds / 60:.0f} minutes: for {seconds:g} ms, write {seconds / 1000:g}"
+    return ""
 
 
-def note_lease(lease: object) -> None:
-    """Warn of a lease that looks like milliseconds. A lease may be long, so whole minutes such as 3000 are accepted."""
+def note_milliseconds(name: str, seconds: object) -> None:
+    """Warn of the timeout of a call that looks like milliseconds. That is safe: the call only waits longer during an outage."""
+    if hint := _hint_at_unit(name, seconds):
+        warn_once(hint)
+
+
+def check_seconds(name: str, seconds: object) -> None:
+    """Raise ValueError for a time that looks like milliseconds. It would keep a dead server listed, or stall a start or a stop."""
+    if hint := _hint_at_unit(name, seconds):
+        raise ValueError(hint)
+
+
+def check_lease(lease: object) -> None:
+    """Raise ValueError for a lease that looks like milliseconds. A lease may be long, so whole minutes such as 3000 are accepted."""
     if isinstance(lease, (int, float)) and lease % 60:
-        note_milliseconds("lease", lease)
+        check_seconds("lease", lease)
 
 
 def check_flag(name: str, flag: object) -> None:

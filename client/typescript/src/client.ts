@@ -269,13 +269,14 @@ export class Client {
   /**
    * Takes part in an election, and calls `work` whenever this program wins. When `work` has returned, the program resigns, and campaigns
    * again. The loop continues through outages, restores and denials, also if `work` throws their errors. It returns when `signal` aborts or
-   * the client is closed. It throws if the path or the value is invalid, or if `work` throws another error while it leads.
+   * the client is closed. It throws if the path, the value or the lease is invalid, or if `work` throws another error while it leads.
    */
   async lead(path: string, work: Work, options: LeadOptions = {}): Promise<void> {
     checkPath(path);
     if (typeof work !== "function") throw new TypeError("lead takes a path, and then a function that does the leader's work");
-    const signal = signalIn("lead", options, "value");
-    return runCandidate(this, path, work, encode(options.value ?? ""), signal);
+    const signal = signalIn("lead", options, "value", "lease");
+    checkLease(options.lease);
+    return runCandidate(this, path, work, encode(options.value ?? ""), { lease: options.lease, signal });
   }
 
   /** Returns the leader of an election, or undefined. */
@@ -293,6 +294,7 @@ export class Client {
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
    * locks, and then its connections, except shared ones. Requests under way still get their answers. Afterwards only single reads and writes work.
+   * It first stops the calls of `lead`, and waits up to 4 s for their work to end.
    */
   async close(): Promise<void> {
     await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());

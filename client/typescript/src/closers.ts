@@ -6,11 +6,18 @@ import { checkSignal } from "./slips.js";
 /** The functions that close the watches, mirrors, registrations and sessions of a client. */
 export class Closers {
   readonly #open = new Set<() => unknown>();
+  readonly #first = new Set<() => Promise<unknown>>();
   #closing: Promise<unknown> | undefined; // undefined until the client is closed
 
   /** Throws if the client is closed. */
   checkOpen(): void {
     if (this.#closing) throw new DoozerError("the client is closed");
+  }
+
+  /** Like `add`, but `closeAll` waits for this function before it calls those of `add`. The function must not throw. */
+  addFirst(stop: () => Promise<unknown>): () => void {
+    this.#first.add(stop);
+    return () => void this.#first.delete(stop);
   }
 
   /** Registers a function for `closeAll` to call. Returns a function that unregisters it. */
@@ -67,9 +74,10 @@ export class Closers {
     return generator;
   }
 
-  /** Calls all registered functions at once. Waits until they have finished, and also those of earlier calls of `closeAll`. */
+  /** Calls all registered functions. Waits until they have finished, and also those of earlier calls of `closeAll`. */
   async closeAll(): Promise<void> {
     this.#closing ??= Promise.resolve(); // The functions can run code of the program, which must not open anything.
+    if (this.#first.size > 0) await Promise.all([...this.#first].map((stop) => stop()));
     const ends = [...this.#open].map(async (close) => close());
     this.#closing = Promise.allSettled([this.#closing, ...ends]).then(() => undefined);
     await this.#closing;

@@ -8,13 +8,17 @@ import { isOutage, isWrongRequest } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { type Lock, Session } from "./session.js";
 import type { Step } from "./steps.js";
-import { sleep } from "./time.js";
+import { sleep, within } from "./time.js";
 import type { Value } from "./values.js";
+
+const stopWait = 4000; // milliseconds that the client's close waits for the work to end, and for the resignation
 
 /** The options of `Client.lead`. */
 export interface LeadOptions {
   /** The value that others read with `leader`, such as an address. */
   value?: Value | undefined;
+  /** The seconds after which the cluster replaces a leader that has died. By default it is the cluster's session lease. */
+  lease?: number | undefined;
   /** Stops the candidate. A leader resigns when its work has returned. */
   signal?: AbortSignal | undefined;
 }
@@ -42,6 +46,7 @@ class Candidate {
   constructor(
     private readonly client: Requester,
     private readonly path: string,
+    private readonly lease: number | undefined,
     private readonly stop: AbortSignal,
   ) {}
 
@@ -62,7 +67,8 @@ class Candidate {
   /** Waits for the leadership. Returns undefined after a failure that can pass. */
   private async campaign(value: Value): Promise<Lock<Requester> | undefined> {
     try {
-      if (!this.session || this.session.state === "ended") this.session = await Session.begin(this.client, { persistent: true }, true, this.stop);
+      const options = { persistent: true, ...(this.lease !== undefined && { lease: this.lease }) };
+      if (!this.session || this.session.state === "ended") this.session = await Session.begin(this.client, options, true, this.stop);
       return await this.session.campaign(this.path, value, { signal: this.stop });
     } catch (why) {
       if (this.stop.aborted) return undefined;
@@ -110,14 +116,19 @@ class Candidate {
 }
 
 /** Implements `Client.lead`. */
-export async function runCandidate(client: Requester, path: string, work: Work, value: Value, signal: AbortSignal | undefined): Promise<void> {
+export async function runCandidate(client: Requester, path: string, work: Work, value: Value, { lease, signal }: LeadOptions): Promise<void> {
   if (signal?.aborted) return;
   client.nodes.closers.checkOpen();
   const end = new AbortController();
   const stop = () => end.abort(signal?.reason);
-  const forget = client.nodes.closers.add(stop);
+  const running = new Candidate(client, path, lease, end.signal).run(value, work);
+  // The client closes its sessions only after the work has ended. Otherwise the next leader would work at the same time.
+  const forget = client.nodes.closers.addFirst(() => {
+    stop();
+    return within(running.catch(() => undefined), stopWait);
+  });
   try {
-    await stoppingAt(signal, stop, new Candidate(client, path, end.signal).run(value, work));
+    await stoppingAt(signal, stop, running);
   } finally {
     forget();
   }

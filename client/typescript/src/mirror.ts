@@ -7,7 +7,7 @@ import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
-import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck, warnOnce } from "./slips.js";
+import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -202,7 +202,6 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     checkGlob("mirror", glob);
     checkOptionNames("mirror", options, ["save", "wait", "check", "signal"]);
     if (save !== undefined) checkMilliseconds("the option wait", wait);
-    else if (options.wait !== undefined) warnOnce("the option wait has no effect without save: the timeout of the client limits the start");
 
     const { addresses, user } = client.nodes;
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });

@@ -79,7 +79,20 @@ assert.deepEqual(await admin.list("/e"), []);
 for (const [path, says] of [["e", /slash/], ["/e/*", /bad path/], ["/done", /not a directory/]]) await assert.rejects(db.lead(path, assert.fail), says);
 await assert.rejects(db.lead("/e", { value: "me" }), /a function/);
 await assert.rejects(db.lead("/e", assert.fail, { value: 7 }), /not number/);
+await assert.rejects(db.lead("/e", assert.fail, { lease: "soon" }), /lease/);
 await db.lead("/e", assert.fail, { signal: stop.signal });
+
+// The end of its client lets a leader finish its work before it resigns.
+const closed = connect();
+let closing;
+await closed.lead("/e", async ({ check, signal }) => {
+  closing = closed.close();
+  assert.ok(signal.aborted);
+  await admin.leader("/e"); // A resignation that began with the close would be done by now.
+  await admin.commit(check, put("/done", "closed"));
+}, { lease: 900 });
+await closing;
+assert.deepEqual([(await admin.get("/done")).text, await admin.list("/e")], ["closed", []]);
 
 // The end of its client stops a waiting candidate.
 await (await admin.session()).campaign("/e", "other");

@@ -192,7 +192,6 @@ const errors = [
 
 const warned = [
   [() => brief(db.discover("/services")), /did you mean "\/services\/www"/],
-  [() => brief(db.mirror("/dir/*", { wait: 5000 })), /no effect without save/],
   [() => new Client(url, { timeout: 5 }), /for 5 s, write 5000/],
   [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
   [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
@@ -204,6 +203,7 @@ const quiet = [
   () => Promise.all([600, 3000, 3600, 10_000, 18_000, 432_000].map((ttl) => db.set("/t", "", { ttl }))),
   () => mirror.get("/dir/b"),
   () => db.leader("/none"),
+  () => brief(db.mirror("/dir/*", { wait: 5000 })),
   async () => (await db.mirror("/d?r/**")).get("/dir/b/c.json"),
   () => brief(db.discover("/services/none")),
   () => brief(db.register("/services", "x/a", "a:1")),

@@ -37,7 +37,6 @@ type flood struct {
 	end    error // the error that stops the flood; nil if the node drops old things instead
 
 	takesStore bool // only the limit of the tree stops the flood, and not the quota
-	hasNotes   bool // the quota does not count the notes: see store.ExcessOf
 }
 
 // setting returns a flood.create that sets one file. The path has a %s for the name.
@@ -60,7 +59,7 @@ func floods() []flood {
 	large := strings.Repeat("x", 9000)
 	return []flood{
 		{name: "files", create: setting("/app/%s", "x"), end: client.ErrQuota},
-		{name: "files with a note", create: noting("/app/%s"), end: client.ErrQuota, hasNotes: true},
+		{name: "files with a note", create: noting("/app/%s"), end: client.ErrQuota},
 		{name: "deletions with a note", create: func(ctx context.Context, c *client.Client, name string) error {
 			deletion := new(client.Txn).DelWithNote("/app/"+name, client.Clobber, make([]byte, 900))
 			return errors.Join(setting("/app/%s", "")(ctx, c, name), first(c.Commit(ctx, deletion)))
@@ -163,11 +162,7 @@ func (f flood) run(t *testing.T) {
 	}
 	assert.T(t, errors.Is(err, f.end) && made > 2, made, err)
 	sizes := r.Store.Sizes()
-	most := int64(3 * floodedQuota)
-	if f.hasNotes {
-		most = 8 * floodedQuota
-	}
-	assert.T(t, sizes.Bytes <= floodedTree && (f.takesStore || sizes.Bytes < most), sizes)
+	assert.T(t, sizes.Bytes <= floodedTree && (f.takesStore || sizes.Bytes < 3*floodedQuota), sizes)
 	assert.T(t, metadataIn(r.Store.View()) < sizes.Bytes, sizes)
 	assert.T(t, sizes.HistoryBytes <= 2*floodedHistory && sizes.Watches < 2*floodedWatches, sizes)
 	stop()
@@ -187,6 +182,8 @@ func (f flood) run(t *testing.T) {
 	assert.Equal(t, nil, first(admin.Set(ctx, "/ctl/quota/other", client.Clobber, []byte("1MB"))))
 	setUser(t, admin, "new", "read /**")
 	assert.Equal(t, nil, app.Del(ctx, "/ctl/drained/app/web/a", client.Clobber))
+	isSick.Store(false)
+	poll.Until(t, "the instance is listed again", func() bool { return r.file("/app/web/a") != "" })
 
 	time.Sleep(3 * time.Minute)
 	for _, l := range locks {
@@ -266,7 +263,7 @@ func leakIntoFilledStore(t *testing.T, filled int) {
 		time.Sleep(time.Minute)
 		assert.Equal(t, nil, first(admin.Commit(ctx, held.Check(new(client.Txn)))))
 
-		// The reserve does not turn into room for the files of a session.
+		// The files of a session stop at their part of the reserve, and leave room for sessions.
 		s, err := other.NewSession(ctx)
 		assert.Equal(t, nil, err)
 		link := []byte(s.Name())
@@ -275,7 +272,7 @@ func leakIntoFilledStore(t *testing.T, filled int) {
 			_, err = other.Commit(ctx, new(client.Txn).Set(file, client.Missing, nil).Set(ctl.Links+file, client.Missing, link))
 		}
 		assert.T(t, errors.Is(err, client.ErrQuota), err)
-		assert.T(t, r.Store.Sizes().Bytes-r.Store.Overhead() <= floodedTree, r.Store.Sizes())
+		assert.T(t, r.Store.Sizes().Bytes <= floodedTree+2*store.ReservePart(floodedTree), r.Store.Sizes())
 		assert.Equal(t, nil, first(other.NewSession(ctx)))
 	})
 }

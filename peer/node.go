@@ -189,7 +189,7 @@ func (n *node) newLoop(ctx context.Context, machine *consensus.Machine, changed 
 		Wake:     func() { n.inbox.call(func(*loop) {}) },
 		MaxBytes: cfg.Limits.Buffers,
 
-		SessionBytes: n.census.BytesOf,
+		Sessions: &n.census,
 	})
 	machine.SetMakeRepeatable(l.writes.AddNodeID)
 

@@ -83,13 +83,12 @@ func TestFull(t *testing.T) {
 			assert.Equal(t, nil, err)
 			_, err = s.Set(t.Context(), "/f/new", client.Missing, make([]byte, size))
 			assert.T(t, errors.Is(err, client.ErrQuota), err)
-			// Locks also get the room that /ctl takes, which is enough for a few of them unless the writers
-			// have exceeded the limit by more. The next lock is refused, and does not wait.
-			err = nil
-			for i := 0; i < 30 && err == nil; i++ {
-				_, err = s.Lock(t.Context(), fmt.Sprint("/locks/import-", i))
+			// Locks have a reserve. The first lock beyond it is refused, and does not wait.
+			locks := 0
+			for err = nil; err == nil; locks++ {
+				_, err = s.Lock(t.Context(), fmt.Sprint("/locks/", strings.Repeat("x", 500), locks))
 			}
-			assert.T(t, errors.Is(err, client.ErrQuota), err)
+			assert.T(t, errors.Is(err, client.ErrQuota) && locks > 10, err, locks)
 			assert.Equal(t, nil, s.Close(t.Context()))
 			pulse := r.file(ctl.NodeFile(r.ID, ctl.Applied))
 			poll.Until(t, "a pulse", func() bool { return r.file(ctl.NodeFile(r.ID, ctl.Applied)) != pulse })

@@ -119,7 +119,7 @@ func (t *tree) buildLevel(versions []*version, ids *pathIDs) *btree.Node {
 		for _, v := range versions {
 			id := ids.takeID()
 			t.files += v.fileDelta()
-			t.addBytes(v.record().path(), v.weight(), v.excess())
+			t.addBytes(v.record().path(), v.weight(), v.seqn)
 			t.versions.set(id, v, t.edit, t.edit)
 			path := v.record().path()
 			t.cache.storeID(path, id) // cheaper here than when the path is read

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,11 +10,14 @@ import (
 // This file decides how much room a mutation needs, and how much it may take. Only the node that
 // accepts a write asks, so releases can differ in these rules.
 //
-// Ordinary files stop at the limit. Sessions and notes (see ctl.Described) may also use a reserve,
-// because programs need them to restart, and to leave a service directory. Each purpose reaches further
-// than the one before it, so a flood for one purpose leaves room for the next ones. The reserve begins
-// where the ordinary files end: it is also there if these exceed a limit that was lowered. Locks may use
-// the reserve only if sessions or notes have taken their room: see roomForLocks.
+// Ordinary files stop at the limit. Two reserves lie beyond it. In each, a use reaches further than the one
+// before it, so a flood for one use leaves room for the next ones. Both begin where the ordinary files end:
+// they are also there if these exceed a limit that was lowered.
+//
+//   - Sessions and notes (see ctl.Described) have the first, because programs need them to restart, and to
+//     leave a service directory: see partsFor.
+//   - Locks, returning instances and moves have the second, because programs need them to work, and to make
+//     room: see lockParts.
 
 // Purpose says what a mutation needs room for.
 type Purpose int
@@ -51,9 +53,18 @@ const (
 // partsFor says how many parts of the reserve each purpose may use.
 var partsFor = [purposes]int64{ForNote: 1, ForSession: 3, ForInstance: 4}
 
-// lockParts is how many parts of the reserve locks may use. A user who leaks sessions into a full store
-// stops there, and the last part remains for the sessions of other users: see RoomToLeave.
-const lockParts = 2
+// How many parts of their reserve the files outside of /ctl may use.
+const (
+	// lockParts is for locks, registrations and other small files of sessions. It is below the parts for
+	// sessions, so that programs can restart after a flood of such files.
+	lockParts = 2
+	// instanceParts is for the file of an instance whose health report or drain mark changes with it.
+	instanceParts = 3
+	// moveParts is for writes that enlarge a file, and free as much by other files. They seem to need no
+	// room. But a concurrent write can delete these files first, or write them again afterwards, and only
+	// this bound keeps such races from adding up.
+	moveParts = 4
+)
 
 // instanceFactor is how many times the size of a directory its reports and marks may take. All its
 // instances can be unhealthy and drained at once, and these notes are larger than the instances' files.
@@ -64,120 +75,27 @@ type Claim struct {
 	Charge
 	For  Purpose
 	Room int64 // how many more bytes fit for this purpose; negative if there are too many already
+	// PerNode is the further room for each other node that accepts writes. Their concurrent writes can
+	// exceed the limit, and must not use up the reserve.
+	PerNode int64
 }
 
-// Claims returns what a mutation adds to the newest tree, for each limit under which it needs room. New
-// parent directories add nothing, though they are part of the usage once they exist.
+// Claims returns the room that a mutation needs in the newest tree. Under each limit, it has at most one
+// claim for data, and one for other files. A mutation that enlarges no file has none.
+//
+// The claims hold only if the mutation is applied next. MostGrowth holds in any case.
 func (s *Store) Claims(mutation []byte) (claims []Claim) {
 	var few [8]growth
 	v := s.View()
-	grows, deleted := v.fileGrowths(few[:0], decodeMutation(mutation))
-	if !slices.ContainsFunc(grows, func(g growth) bool { return g.more > 0 || g.excess > 0 }) {
+	grows, deleted := v.growths(few[:0], decodeMutation(mutation))
+	if !slices.ContainsFunc(grows, func(g growth) bool { return g.more > 0 }) {
 		return nil
 	}
-	claims = v.appendClaim(nil, limit{s.wholeQuota(v.st), v.st.tree.overhead, true}, grows, deleted)
+	claims = v.appendClaims(nil, s.wholeLimit(v.st), grows, deleted)
 	for l := range v.st.tree.countedQuotas {
-		claims = v.appendClaim(claims, l, grows, deleted)
+		claims = v.appendClaims(claims, l, grows, deleted)
 	}
 	return claims
-}
-
-// growth is the change in the size of a file.
-type growth struct {
-	path      string
-	described string // the path that the file is about, if it is a link or a note
-	purpose   Purpose
-	more      int64  // negative if the file shrinks
-	excess    int64  // the change in the file's excess metadata: see ExcessOf
-	owner     []byte // the new value of a link: a session's name, or a TTL
-}
-
-// countsFor reports whether the quota of dir limits the file.
-func (g *growth) countsFor(dir string) bool {
-	return dir == "/" || isBelow(g.described, dir) || isBelow(g.path, dir) && !ctl.Contains(dir)
-}
-
-// fileGrowths appends to list the growth of each file that a mutation sets or deletes, and of the links
-// that the store deletes with them. It also returns the ranges that the mutation deletes.
-func (v View) fileGrowths(list []growth, d decoded) (_ []growth, deleted []Range) {
-	if d.err != nil {
-		return nil, nil // an invalid mutation fails, and so adds nothing
-	}
-
-	ops := d.ops()
-	for _, o := range ops {
-		switch kind := o.rec.kind(); kind {
-		case kindCheck, kindCompare, kindCompareRange:
-			continue
-		case kindDelRange:
-			if step, ok := o.toStep(); ok {
-				deleted = append(deleted, step.Range())
-			}
-			continue
-		case kindSet, kindDel:
-		default:
-			panic(fmt.Sprintf("store: the growth by a record of kind %d is unknown", kind))
-		}
-
-		old := v.versionOf(o.path)
-		list = v.appendGrowth(list, o.path, old, o.rec)
-		if old.isFile() && (o.rec.kind() == kindDel || o.rec.isPersistent()) {
-			list = v.appendFreedLink(list, o.path, ops)
-		}
-	}
-	return list, deleted
-}
-
-// appendFreedLink appends the deletion of the link of the file at path, unless one of ops changes that
-// link.
-func (v View) appendFreedLink(list []growth, path string, ops []op) []growth {
-	if !v.versionOf(ctl.Links).isDir() {
-		return list
-	}
-	old := v.versionOf(ctl.Links + path)
-	if !old.isFile() {
-		return list
-	}
-	link := old.record().path()
-	if slices.ContainsFunc(ops, func(o op) bool { return o.path == link && o.rec.changesFile() }) {
-		return list
-	}
-	return v.appendGrowth(list, link, old, nil)
-}
-
-// appendGrowth appends the growth of a file that has the version old, and gets the record rec. A nil
-// record deletes the file.
-func (v View) appendGrowth(list []growth, path string, old *version, rec record) []growth {
-	g := growth{path: path}
-	var before, value []byte
-	if rec != nil && rec.kind() == kindSet {
-		value = rec.value()
-		g.more, g.excess = int64(EntryWeight+len(path)+len(value)), ExcessOf(rec.fields())
-	}
-	size := len(value) + int(g.excess)
-	if old.isFile() {
-		before = old.record().value()
-		g.more, g.excess = g.more-old.weight(), g.excess-old.excess()
-	}
-	if (g.more != 0 || g.excess != 0) && ctl.Contains(path) {
-		g.described, _ = ctl.Described(path)
-		if old.isFile() && IsSession(path) && g.excess <= 0 && keepsLabel(before, value) {
-			return list // a renewal is never refused
-		}
-		if g.purpose = v.purposeInCtl(path, size); g.purpose == forCluster {
-			return list
-		} else if g.purpose == ForData {
-			g.owner = value
-		}
-	}
-	return append(list, g)
-}
-
-// keepsLabel reports whether a session's file grows at most by the digits of a longer deadline.
-func keepsLabel(before, after []byte) bool {
-	_, label, _ := strings.Cut(asString(before), " ")
-	deadline, newLabel, _ := strings.Cut(asString(after), " ")
-	return len(after) > len(before) && len(deadline) <= maxDeadline && len(newLabel) <= len(label)
 }
 
 // purposeInCtl returns the purpose of a file in /ctl whose value and excess metadata have the given size.
@@ -239,59 +157,92 @@ func (v View) hasInstance(path string) bool {
 		v.versionOf(ctl.Unhealthy+path).isFile() && v.versionOf(ctl.Links+ctl.Unhealthy+path).isFile()
 }
 
-// appendClaim appends to list what a mutation adds under a limit, if it adds something.
-func (v View) appendClaim(list []Claim, l limit, grows []growth, deleted []Range) []Claim {
+// demand is the sum of the growths under one limit.
+type demand struct {
+	data         int64 // the change in the weight of data; negative if it shrinks
+	enlargesData bool  // a file or directory of data grows, or is new
+	deletesData  bool
+	parts        int64 // how many parts of the reserve the data may use
+
+	// other is the growth of the other files, which is not offset by those that shrink: the same deletion
+	// could pay for any number of concurrent writes. purpose is the one with the least room among them.
+	other, otherFreed int64
+	purpose           Purpose
+}
+
+// demandUnder adds up the growths that the quota of dir limits.
+func demandUnder(dir string, grows []growth) demand {
+	d := demand{purpose: purposes}
+	var joinsSession, describesInstance bool
+	for _, g := range grows {
+		if !isLimitedBy(dir, g.path, g.described) {
+			continue
+		}
+		joinsSession, describesInstance = joinsSession || g.joinsSession(), describesInstance || g.describesInstance()
+		switch {
+		case g.purpose == ForData:
+			d.data += g.more
+			d.enlargesData, d.deletesData = d.enlargesData || g.more > 0, d.deletesData || g.isDeletion
+		case g.more > 0:
+			d.other, d.purpose = d.other+g.more, min(d.purpose, g.purpose)
+		default:
+			d.otherFreed -= g.more
+		}
+	}
+	if describesInstance {
+		d.parts = instanceParts
+	} else if joinsSession && d.data <= maxNote {
+		d.parts = lockParts
+	}
+	return d
+}
+
+// appendClaims appends to list the claims of a mutation under a limit.
+func (v View) appendClaims(list []Claim, l limit, grows []growth, deleted []Range) []Claim {
 	if l.Max == NoBound {
 		return list
 	}
-	var adds [purposes]int64
-	var total int64
-	for i := range grows {
-		if g := &grows[i]; g.countsFor(l.Dir) {
-			more := l.sizeOf(g.more, g.excess)
-			adds[g.purpose] += more
-			total += more
+	d := demandUnder(l.Dir, grows)
+	if d.data > 0 && (d.deletesData || len(deleted) > 0) {
+		d.data -= v.alsoFreed(l.Dir, grows, deleted, d.data)
+	}
+	if d.enlargesData {
+		list = append(list, l.claimData(d))
+	}
+	if d.other > 0 {
+		list = append(list, Claim{Charge: Charge{l.Quota, d.other}, For: d.purpose, Room: l.roomFor(d.purpose)})
+	}
+	return list
+}
+
+// claimData returns the claim of a demand that enlarges data.
+func (l limit) claimData(d demand) Claim {
+	c := Claim{Charge: Charge{l.Quota, max(d.data, 0)}, For: ForData}
+	if d.data <= 0 {
+		d.parts = moveParts
+	}
+	l.Used, l.overhead = l.Used-d.otherFreed, l.overhead-d.otherFreed
+	switch {
+	case d.parts > 0:
+		c.Room = min(l.base-l.level(), NoBound/2) + d.parts*ReservePart(l.Max)
+		c.PerNode = 2*minReservePart + min(l.largestWrite, 2*MaxValue)
+		if d.parts == lockParts && l.Dir == "/" && l.base == l.Max {
+			c.Room -= l.Used - l.level() // if sessions have taken the last room, locks leave them a part
 		}
+	case d.otherFreed > 0 && (l.Dir != "/" || d.data <= d.otherFreed):
+		c.Room = l.Max - l.level() // a file replaces a note, and the notes of other files must not keep it out
+	default:
+		c.Room = l.Max - l.Used
 	}
-	if needed := max(total, adds[ForData]); needed > 0 && len(deleted) > 0 {
-		freed := v.freedBelow(l, deleted, grows, needed)
-		adds[ForData], total = adds[ForData]-freed, total-freed
-	}
-
-	switch data := adds[ForData]; {
-	case data > max(total, 0) && (l.Dir != "/" || total <= 0):
-		// Files replace notes, as when an instance is healthy again. The marks of other instances must not
-		// keep it out, and the reserve must not turn into room for files.
-		return append(list, Claim{Charge{l.Quota, data}, ForData, l.Max - (l.Used - l.overhead)})
-	case total <= 0:
-		return list
-	}
-	purpose := Purpose(slices.IndexFunc(adds[:], func(n int64) bool { return n > 0 }))
-	room := l.roomFor(purpose)
-	if l.Dir == "/" && adds[ForData] == total && total <= maxNote && slices.ContainsFunc(grows, growth.joinsSession) {
-		room = l.roomForLocks()
-	}
-	return append(list, Claim{Charge{l.Quota, total}, purpose, room})
+	return c
 }
 
-// sizeOf returns how much a weight and excess metadata count towards the limit.
-func (l limit) sizeOf(weight, excess int64) int64 {
-	if l.isTree {
-		return weight + excess
+// level returns the size under the limit, without the sessions and notes that fit into their reserve.
+func (l limit) level() int64 {
+	if l.Dir != "/" {
+		return l.Used - l.overhead
 	}
-	return weight
-}
-
-// joinsSession reports whether the file is a link that gives another file to a session.
-func (g growth) joinsSession() bool {
-	return len(g.owner) > 0 && ctl.SessionOfLink(asString(g.owner)) != ""
-}
-
-// roomForLocks returns how many more bytes of locks, registrations and other small files of sessions fit
-// under a limit of the root. They have the room of other files, and up to lockParts of the room that /ctl has taken.
-// So programs can restart after sessions have leaked into the last room.
-func (l limit) roomForLocks() int64 {
-	return l.Max - l.Used + min(l.overhead, lockParts*ReservePart(l.Max))
+	return l.Used - min(l.overhead, partsFor[ForInstance]*ReservePart(l.Max))
 }
 
 // roomFor returns how many more bytes fit under the limit for a purpose.
@@ -321,40 +272,3 @@ func RoomToLeave(sessions, limit int64) int64 {
 
 // Overhead returns the size of the files in /ctl of the newest tree, without the links of other files.
 func (s *Store) Overhead() int64 { return s.now.Load().tree.overhead }
-
-// freedBelow returns how many bytes under a limit the deletion of the ranges would free, with the links, but
-// without the files listed in named. It stops counting once the sum reaches "enough". The view must be the
-// newest one.
-func (v View) freedBelow(l limit, ranges []Range, named []growth, enough int64) (freed int64) {
-	dir := l.Dir
-	counted := make(map[string]bool) // ranges can overlap
-	for _, g := range named {
-		counted[g.path] = true
-	}
-	hasLinks := v.versionOf(ctl.Links).isDir()
-	for _, r := range ranges {
-		if r.Contains(dir) {
-			r = Range{Dir: dir}
-		} else if r.Dir != dir && !isBelow(r.Dir, dir) {
-			continue
-		}
-		for id := range v.st.tree.fileIDs(r) {
-			f := v.st.tree.versions.get(id)
-			path := f.record().path()
-			if !f.isFile() || counted[path] {
-				continue
-			}
-			counted[path] = true
-			freed += l.sizeOf(f.weight(), f.excess())
-			if hasLinks && !counted[ctl.Links+path] {
-				if link := v.versionOf(ctl.Links + path); link.isFile() {
-					freed += l.sizeOf(link.weight(), link.excess())
-				}
-			}
-			if freed >= enough {
-				return freed
-			}
-		}
-	}
-	return freed
-}

@@ -49,16 +49,21 @@ func TestClaimsWhenFull(t *testing.T) {
 		want  string // each claim's directory and purpose, with "!" if it does not fit
 	}{
 		{[]Step{set("/a/new", 0)}, "/ data!, /a data!"},
-		{[]Step{set("/ctl/link/a/large", 1)}, "/ data!, /a data!"},
-		{[]Step{remove("/a/x"), set("/a/y", 11), set("/ctl/link/a/y", 1)}, ""},
-		{[]Step{{Kind: DelRange, Path: "/a", From: "x", To: "y"}, set("/a/y", 11), set("/ctl/link/a/y", 1)}, ""},
+		{[]Step{setText("/ctl/link/a/large", "for 1h0m0s")}, "/ data!, /a data!"},
+		{[]Step{set("/a/lock/1", 100), setText("/ctl/link/a/lock/1", "s")}, "/ data, /a data"},
+		{[]Step{set("/a/lock/1", 10_000), setText("/ctl/link/a/lock/1", "s")}, "/ data!, /a data!"},
+		{[]Step{set("/a/x", 11)}, ""},
+		{[]Step{set("/a/x", 800), set("/ctl/drained/a/x", 800)}, "/ data, / instance, /a data, /a instance"},
+		{[]Step{remove("/a/x"), set("/a/y", 11), set("/ctl/link/a/y", 1)}, "/ data, /a data"},
+		{[]Step{{Kind: DelRange, Path: "/a", From: "x", To: "y"}, set("/a/y", 11), set("/ctl/link/a/y", 1)}, "/ data, /a data"},
 		{[]Step{set("/ctl/drained/a/x", 800)}, "/ instance, /a instance"},
 		{[]Step{set("/ctl/drained/a/sick", 800), set("/ctl/link/ctl/drained/a/sick", 8)}, "/ instance, /a instance"},
 		{[]Step{remove("/a/x"), set("/ctl/unhealthy/a/x", 500), set("/ctl/link/ctl/unhealthy/a/x", 1)}, "/ instance, /a instance"},
 		{[]Step{set("/ctl/unhealthy/a/stopped", 24), set("/ctl/link/ctl/unhealthy/a/stopped", 1)}, "/ instance, /a instance"},
 		{[]Step{set("/ctl/drained/a/none", 800)}, "/ note, /a note"},
 		{[]Step{set("/ctl/drained/a/x", 10_000)}, "/ large!, /a large!"},
-		{[]Step{remove("/ctl/unhealthy/a/sick"), set("/a/sick", 0)}, "/ data!, /a data!"},
+		{[]Step{remove("/ctl/unhealthy/a/sick"), set("/a/sick", 10_000), setText("/ctl/link/a/sick", "s")}, "/ data, /a data"},
+		{[]Step{remove("/ctl/unhealthy/a/none"), set("/a/none", 0)}, "/ data!, /a data!"},
 		{[]Step{set("/ctl/deleted/a/-", 0)}, "/ note, /a note"},
 		{[]Step{set("/ctl/sess/new", 200), set("/ctl/link/ctl/sess/new", 8)}, "/ session"},
 		{[]Step{set("/ctl/sess/new", 200_000)}, "/ session!"},
@@ -100,26 +105,42 @@ func TestMarksKeepNoInstanceOut(t *testing.T) {
 	}
 }
 
-// Long metadata counts towards the size of the tree, on every way into and out of it, but towards no quota.
+// The reserve for data begins at the size that the store found, and follows that size only down.
+func TestReserveDoesNotRise(t *testing.T) {
+	large := "=" + strings.Repeat("x", 200_000)
+	s := written(t, Config{}, "/a/1"+large, "/a/2"+large, "/a/x=", "/ctl/quota/a=1MB")
+	counted(s, 1)
+	put(t, s, "/ctl/quota/a=1000")
+	move, err := EncodeTxn([]Step{{Kind: Del, Path: "/a/x", Rev: Clobber}, {Kind: Set, Path: "/a/y", Rev: Clobber}})
+	assert.Equal(t, nil, err)
+	room := func() int64 { return s.Claims(move)[0].Room }
+	const reserve = moveParts * minReservePart
+	assert.Equal(t, int64(reserve), room())
+	unset(t, s, "/a/2")
+	assert.Equal(t, int64(reserve), room())
+	put(t, s, "/a/2"+large)
+	assert.Equal(t, reserve-WeightOf("/a/2", make([]byte, 200_000), nil), room())
+}
+
+// Long metadata counts towards the tree and quotas, on every way into and out of them.
 func TestLongMetadataCounts(t *testing.T) {
 	s := written(t, Config{MaxBytes: 1 << 20}, "/ctl/format=3", "/ctl/sess/s=1", "/a/x=", "/a/y=", "/a/z=", "/ctl/quota/a=1MB")
 	plain, used := s.Sizes().Bytes, counted(s, 1)[0].Used
-	const excess = MaxFields - freeFields
+	const excess, file = MaxFields - freeFields, EntryWeight + 4
 	set := func(path, value string, fields int) Step {
 		return Step{Kind: Set, Path: path, Value: []byte(value), Rev: Clobber, Fields: make([]byte, fields)}
 	}
 	for i, c := range []struct {
-		step        Step
-		claim, more int64
+		step              Step
+		claims, tree, dir int64
 	}{
-		{set("/a/x", "", freeFields), 0, 0},
-		{set("/a/x", "", MaxFields), excess, excess},
-		{set("/ctl/sess/s", "2", MaxFields), excess, 2 * excess},
-		{set("/ctl/sess/s", "3", 0), 0, excess},
-		{set("/a/y", "", MaxFields), excess, 2 * excess},
-		{Step{Kind: DelRange, Path: "/a", To: "z", Rev: Clobber}, 0, -2 * (EntryWeight + 4)},
+		{set("/a/x", "", freeFields), 0, 0, 0},
+		{set("/a/x", "", MaxFields), 2 * excess, excess, excess},
+		{set("/ctl/sess/s", "2", MaxFields), excess, 2 * excess, excess},
+		{set("/ctl/sess/s", "3", 0), 0, excess, excess},
+		{set("/a/y", "", MaxFields), 2 * excess, 2 * excess, 2 * excess},
+		{Step{Kind: DelRange, Path: "/a", To: "z", Rev: Clobber}, 0, -2 * file, -2 * file},
 	} {
-		assert.Equal(t, used, s.Quotas()[0].Used, i)
 		m, err := EncodeTxn([]Step{c.step})
 		assert.Equal(t, nil, err)
 		var claimed int64
@@ -128,7 +149,7 @@ func TestLongMetadataCounts(t *testing.T) {
 		}
 		rev := s.View().Applied() + 1
 		s.Apply([]Entry{{Seqn: rev, Mutation: m}}, rev, nil)
-		assert.Equal(t, []int64{c.claim, plain + c.more}, []int64{claimed, s.Sizes().Bytes}, i)
+		assert.Equal(t, []int64{c.claims, plain + c.tree, used + c.dir}, []int64{claimed, s.Sizes().Bytes, s.Quotas()[0].Used}, i)
 	}
 }
 
@@ -144,17 +165,20 @@ func TestRangeDeletionFreesMetadata(t *testing.T) {
 	set.Path = "/b/x"
 	m, err = EncodeTxn([]Step{{Kind: DelRange, Path: "/a", Rev: Clobber}, set})
 	assert.Equal(t, nil, err)
-	assert.Equal(t, []Claim(nil), s.Claims(m))
+	claims := s.Claims(m)
+	assert.T(t, len(claims) == 1 && claims[0].Adds == 0 && claims[0].Room > 0, claims)
 }
 
-// The claims and the extra cost of a write bound what its new directories add.
+// The claim of a write has its new directories, and MostGrowth also the existing ones.
 func TestDeepDirectoriesHaveACost(t *testing.T) {
 	s := written(t, Config{MaxBytes: 1 << 20}, "/a/x=")
 	dir := "/a/" + strings.Repeat("long", 900) + strings.Repeat("/d", MaxNames-3)
 	m, err := EncodeSet(dir+"/x", nil, Clobber)
 	assert.Equal(t, nil, err)
-	most := s.Sizes().Bytes + usualDepth*s.Claims(m)[0].Adds + int64(s.ExtraCost(m))
+	before, claimed := s.Sizes().Bytes, s.Claims(m)[0].Adds
+	assert.T(t, s.ExtraCost(m) > 0)
 	put(t, s, dir+"/x=")
-	assert.T(t, s.Sizes().Bytes <= most, s.Sizes().Bytes, most)
+	assert.Equal(t, before+claimed, s.Sizes().Bytes)
+	assert.T(t, MostGrowth(m) > claimed && s.Claims(m) == nil, MostGrowth(m))
 	assert.Equal(t, 0, s.ExtraCost(m))
 }

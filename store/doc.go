@@ -19,7 +19,7 @@
 //   - format: a feature level. A mutation fails if it needs a higher format than the tree has.
 //   - link: a file below /ctl that ties an ephemeral file to its session or TTL.
 //   - renewal: a write that only keeps a session alive.
-//   - weight: the bytes that a file or directory counts towards quotas.
+//   - weight: the bytes that a file or directory counts towards the size of the tree, and quotas.
 //   - outcome: the remembered result of a write with a WriteID, so that a retry is not applied again.
 //   - edit: a copy-on-write generation of the tree.
 //   - epoch: a run of history entries during which the writer overwrites the newest versions in place,
@@ -69,8 +69,8 @@
 //   - write_id.go, outcomes*.go: how a write that is sent again happens once.
 //   - range.go, compare.go: the steps with ranges and comparisons. range_spans.go: where the paths of a
 //     range are in the B-trees. range_cost.go: how much work the ranges of a transaction may be.
-//   - quota.go: how much is stored, and whether there is room for a mutation. The store only
-//     reports this: it applies everything in the log.
+//   - quota.go: how much is stored. growth.go: how much a mutation adds. claims.go: whether there is
+//     room for that. The store only reports this: it applies everything in the log.
 //   - view.go, dir_cursor.go, listing.go, count.go, walk.go, arrivals.go, owners.go: reads.
 //     differences.go: how an older view differs from the newest tree. log.go: the latest changes
 //     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.

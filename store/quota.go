@@ -32,6 +32,9 @@ type Quota struct {
 	Used int64
 }
 
+// IsTree reports whether q is the limit of the whole tree, which no file in ctl.Quotas sets.
+func (q Quota) IsTree() bool { return q.File == "" || q.File == ctl.Saved }
+
 // ParseSize parses a number of bytes with an optional unit, such as 64MB or 1.5GiB. Nodes read
 // quotas with it, so its result for a text must never change: nodes with different releases would
 // disagree. It ignores commas. quantity.ParseSize rejects texts that people misread.
@@ -62,6 +65,27 @@ type usage struct {
 	// existingNotes and addedNotes are the parts of these two sizes that notes take.
 	existingNotes *atomic.Int64
 	addedNotes    int64
+
+	past pastSizes
+}
+
+// pastSizes is what a store remembers about the size under one limit. Only claims depend on it, so it can
+// differ between nodes, and is not saved.
+type pastSizes struct {
+	base         int64 // limit.base after the latest Apply; 0 before the first one
+	largestWrite int64 // the most that one revision has added
+	seqn, added  int64 // the latest revision that has added something, and how much
+}
+
+func (p *pastSizes) noteGrowth(more, seqn int64) {
+	if more <= 0 {
+		return
+	}
+	if seqn != p.seqn {
+		p.seqn, p.added = seqn, 0
+	}
+	p.added += more
+	p.largestWrite = max(p.largestWrite, p.added)
 }
 
 const (
@@ -69,7 +93,7 @@ const (
 	dropped   = -2 // the quota was removed, so its directory's size is no longer needed
 )
 
-func (q *quotas) addBytes(path string, more int64) {
+func (q *quotas) addBytes(path string, more, seqn int64) {
 	q.stale = q.stale || strings.HasPrefix(path, ctl.Quotas+"/")
 	if len(q.all) == 0 || more == 0 {
 		return
@@ -78,6 +102,7 @@ func (q *quotas) addBytes(path string, more int64) {
 	for i := range q.all {
 		if a := &q.all[i]; isBelow(described, a.dir) || isBelow(path, a.dir) {
 			a.added += more
+			a.past.noteGrowth(more, seqn)
 			if isNote {
 				a.addedNotes += more
 			}
@@ -92,7 +117,27 @@ func isOverhead(path string) bool { return ctl.Contains(path) && ctl.Contains(ct
 type limit struct {
 	Quota
 	overhead int64 // the part of Used for which isOverhead is true
-	isTree   bool  // the limit is that of the whole tree, and so also counts excess metadata
+	// base is the level at which the reserve for data begins. It is Max, unless the level was higher when
+	// the store was loaded or Max was lowered. Then it follows the level down to Max, and never up.
+	base         int64
+	largestWrite int64 // see pastSizes
+}
+
+func newLimit(q Quota, overhead int64, past *pastSizes) limit {
+	l := limit{Quota: q, overhead: overhead, largestWrite: past.largestWrite}
+	l.base = max(l.Max, min(cmp.Or(past.base, NoBound), l.level()))
+	return l
+}
+
+// keepBases stores the base of each limit in st, which is not published yet.
+func (s *Store) keepBases(st *state) {
+	t := &st.tree
+	t.past.base = s.wholeLimit(st).base
+	for i := range t.quotas.all {
+		if l, ok := t.limitOf(&t.quotas.all[i]); ok {
+			t.quotas.all[i].past.base = l.base
+		}
+	}
 }
 
 // isBelow reports whether path is in dir, at any depth. path must not be "/".
@@ -105,19 +150,23 @@ func isBelow(path, dir string) bool {
 // directory is still being added up.
 func (t *tree) countedQuotas(yield func(limit) bool) {
 	for i := range t.quotas.all {
-		u := &t.quotas.all[i]
-		n := u.existing.Load()
-		if n < 0 {
-			continue
-		}
-		l := limit{Quota{u.file, u.dir, u.max, n + u.added}, u.existingNotes.Load() + u.addedNotes, false}
-		if u.dir == "/" {
-			l.overhead = t.overhead
-		}
-		if !yield(l) {
+		if l, ok := t.limitOf(&t.quotas.all[i]); ok && !yield(l) {
 			return
 		}
 	}
+}
+
+// limitOf returns the limit of one of the tree's quotas. ok is false while its directory is being counted.
+func (t *tree) limitOf(u *usage) (l limit, ok bool) {
+	n := u.existing.Load()
+	if n < 0 {
+		return l, false
+	}
+	overhead := u.existingNotes.Load() + u.addedNotes
+	if u.dir == "/" {
+		overhead = t.overhead
+	}
+	return newLimit(Quota{u.file, u.dir, u.max, n + u.added}, overhead, &u.past), true
 }
 
 // readQuotas reads the files below ctl.Quotas into st, which is not published yet.
@@ -203,7 +252,7 @@ func (s *Store) Quotas() (all []Quota) {
 // Charge is the number of bytes that a mutation adds to a directory with a quota, or to the whole tree.
 type Charge struct {
 	Quota
-	Adds int64 // the bytes that the mutation adds; always positive
+	Adds int64 // the bytes that the mutation adds; 0 if it frees as much as it writes
 }
 
 // QuotaError says that a mutation does not fit. It wraps ErrQuota.
@@ -218,7 +267,11 @@ func (e *QuotaError) Error() string {
 	case ctl.Saved:
 		what, bound = "the store", "the room on the disks of the journals"
 	}
-	return fmt.Sprintf("%v: %s has %d of %d bytes (%s), and this adds %d", ErrQuota, what, e.Used, e.Max, bound, e.Adds)
+	full := fmt.Sprintf("%v: %s has %d of %d bytes (%s)", ErrQuota, what, e.Used, e.Max, bound)
+	if e.Adds == 0 {
+		return full + ", which is too much even to move files: delete some first"
+	}
+	return fmt.Sprintf("%s, and this adds %d", full, e.Adds)
 }
 
 // Unwrap returns ErrQuota.
@@ -234,9 +287,9 @@ func (s *Store) wholeQuota(st *state) Quota {
 	return q
 }
 
-// Bounded reports whether any limit could be reached if the tree grew by the given number of bytes. It
-// is much cheaper than Claims.
-func (s *Store) Bounded(more int64) bool {
-	st := s.now.Load()
-	return len(st.tree.quotas.all) > 0 || st.tree.bytes > s.wholeQuota(st).Max-more
+func (s *Store) wholeLimit(st *state) limit {
+	return newLimit(s.wholeQuota(st), st.tree.overhead, &st.tree.past)
 }
+
+// TreeQuota returns Limit, and the size of the newest tree.
+func (s *Store) TreeQuota() Quota { return s.wholeQuota(s.now.Load()) }

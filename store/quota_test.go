@@ -175,13 +175,16 @@ func TestCharges(t *testing.T) {
 		{[]Step{step(Set, "/a/x", 11)}, "/:1 /a:1"},
 		{[]Step{step(Set, "/a/x", 0)}, ""},
 		{[]Step{step(Set, "/ab", 0)}, "/:153"},
-		{[]Step{step(Set, "/z/y", 0)}, "/:154"},
+		{[]Step{step(Set, "/z/y", 0)}, "/:306"}, // with its directory
 		{[]Step{step(Del, "/a/x", 0)}, ""},
 		{[]Step{step(Del, "/a/x", 0), step(Set, "/a/y", 10)}, ""},
 		{[]Step{step(Del, "/a/x", 0), step(Set, "/a/b/y", 8)}, "/a/b:164"},
-		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 6)}, ""},
-		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 7)}, "/:1 /a:1"},
-		{[]Step{step(DelRange, "/a/b", 0), step(DelRange, "/a/b", 0), step(Del, "/a/b/c", 0), step(Set, "/a/y", 7)}, "/:1 /a:1"},
+		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 160)}, ""}, // the directory /a/b goes too
+		{[]Step{step(DelRange, "/a/b", 0), step(Set, "/a/y", 161)}, "/:1 /a:1"},
+		{[]Step{step(Del, "/a/b/c", 0), step(Set, "/a/d/c", 4)}, ""},
+		{[]Step{step(Del, "/a/b/c", 0), step(Set, "/a/b/d", 5)}, "/:1 /a:1 /a/b:1"},
+		{[]Step{step(Del, "/a/x", 0), step(Set, "/a/d/e/x", 0), step(Set, "/a/d/y", 0)}, "/:460 /a:460"},
+		{[]Step{step(DelRange, "/a/b", 0), step(DelRange, "/a/b", 0), step(Del, "/a/b/c", 0), step(Set, "/a/y", 161)}, "/:1 /a:1"},
 		{[]Step{{Kind: DelRange, Path: "/a", From: "c", Rev: Clobber}, step(Set, "/a/b/y", 8)}, "/a/b:164"},
 		{[]Step{step(Check, "/a/x", 0), step(Set, "/a/x", 12), step(Set, "/a/b/c", 5)}, "/:3 /a:3 /a/b:1"},
 		{[]Step{step(Set, "/ctl/sess/s", 20), step(Set, "/ctl/quota/a/b", 20)}, ""},
@@ -202,22 +205,14 @@ func TestCharges(t *testing.T) {
 	assert.Equal(t, 3, len(s.dataCharges(one)))
 }
 
-func TestBounded(t *testing.T) {
-	s := written(t, Config{}, "/a=")
-	assert.Equal(t, false, s.Bounded(1<<40))
-	put(t, s, "/ctl/quota/x=1")
-	assert.Equal(t, true, s.Bounded(0))
-	s = written(t, Config{MaxBytes: 1000}, "/a=")
-	assert.Equal(t, false, s.Bounded(1000-152))
-	assert.Equal(t, true, s.Bounded(1000-151))
-}
-
 func TestQuotaError(t *testing.T) {
 	err := error(&QuotaError{Charge{Quota{"/ctl/quota/a", "/a", 10, 8}, 3}})
 	assert.T(t, errors.Is(err, ErrQuota))
 	assert.Equal(t, "over quota: /a has 8 of 10 bytes (/ctl/quota/a), and this adds 3", err.Error())
 	err = &QuotaError{Charge{Quota{"", "/", 10, 8}, 3}}
 	assert.Equal(t, "over quota: the store has 8 of 10 bytes (-max-bytes), and this adds 3", err.Error())
+	err = &QuotaError{Charge{Quota{"", "/", 10, 80}, 0}}
+	assert.T(t, strings.HasSuffix(err.Error(), "(-max-bytes), which is too much even to move files: delete some first"), err)
 }
 
 func TestParseSize(t *testing.T) {
@@ -252,20 +247,22 @@ func BenchmarkCharges(b *testing.B) {
 			}
 
 			counted(s, quotas)
+			var list []Quota
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				if s.Bounded(1e6) {
-					s.dataCharges(sets[i%len(sets)])
+				m := sets[i%len(sets)]
+				if list = s.AppendQuotasOf(list[:0], m); MostGrowth(m) > 0 && len(list) > 0 {
+					s.Claims(m)
 				}
 			}
 		})
 	}
 }
 
-// dataCharges returns the charges of those Claims that are for files outside of /ctl.
+// dataCharges returns the charges of those Claims that add data.
 func (s *Store) dataCharges(mutation []byte) (charges []Charge) {
 	for _, c := range s.Claims(mutation) {
-		if c.For == ForData {
+		if c.For == ForData && c.Adds > 0 {
 			charges = append(charges, c.Charge)
 		}
 	}

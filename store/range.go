@@ -207,8 +207,7 @@ func (v View) hasChangesFrom(r Range, i int64) bool {
 	return false
 }
 
-// usualDepth is the depth up to which new directories cost nothing extra. Claims has no directories, so
-// concurrent writes can add up to usualDepth times the room of a quota, and their ExtraCost.
+// usualDepth is the depth up to which new directories cost nothing extra.
 const usualDepth = 8
 
 // ExtraCost returns what applying a mutation costs in addition to its length, in bytes. That is
@@ -281,14 +280,13 @@ func countSiblings(files []rangeFile, dir string) (n int) {
 // parallel, as in batch.warmCaches.
 func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 	var old [maxSiblings]*version
-	size, freed, excess := 0, int64(0), int64(0)
+	size, freed := 0, int64(0)
 	for i, f := range files {
 		old[i] = w.tree.versions.get(f.id)
 		size += recordSize(f.path, fields, nil)
 	}
 	for i := range files {
 		freed += old[i].weight()
-		excess += old[i].excess()
 	}
 
 	versions, records := make([]version, len(files)), make([]byte, 0, size)
@@ -305,7 +303,7 @@ func (w *writer) deleteSiblings(seqn int64, files []rangeFile, fields []byte) {
 	}
 	w.tree.markDeleted(seqn, files[0].path, len(files))
 	w.tree.files -= len(files)
-	w.tree.addBytes(files[0].path, -freed, -excess) // siblings all fall under the same quotas
+	w.tree.addBytes(files[0].path, -freed, seqn) // siblings all fall under the same quotas
 }
 
 // deleteLinks deletes the links of the files that were deleted at seqn in a range: see

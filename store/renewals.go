@@ -158,7 +158,7 @@ func (w *writer) putRenewal(seqn int64, rec record) (r *renewal, old *version) {
 	r = &renewal{version: *newVersion(seqn, rec), kept: old.withoutRenewals()}
 	r.idx, r.depth = old.idx, renewalDepth
 	w.tree.versions.set(id, &r.version, w.tree.edit, w.tree.edit)
-	w.tree.addBytes(rec.path(), r.weight()-old.weight(), r.excess()-old.excess())
+	w.tree.addBytes(rec.path(), r.weight()-old.weight(), seqn)
 	return r, old
 }
 

@@ -24,7 +24,7 @@ func TestRoomLimitsTheTree(t *testing.T) {
 		s.SetRoom(c.room)
 		assert.Equal(t, c.limit, s.Limit())
 		assert.Equal(t, int64(1000), s.Sizes().MaxBytes)
-		assert.T(t, s.Bounded(c.limit+1) && !s.Bounded(c.limit), c.room)
+		assert.T(t, s.TreeQuota().Max == c.limit && s.TreeQuota().IsTree(), c.room)
 		refusal := &QuotaError{s.dataCharges(m)[0]}
 		assert.Equal(t, "over quota: the store has "+c.text+", and this adds 1052", refusal.Error())
 	}

@@ -145,6 +145,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	if st.tree.quotas.stale {
 		s.readQuotas(st)
 	}
+	s.keepBases(st)
 
 	s.now.Store(st)
 	s.watchers.notify(st, &old.hist)
@@ -169,8 +170,8 @@ type Sizes struct {
 	Files   int // the number of files in the newest tree
 	Watches int // the number of open watches
 
-	// Bytes is the size of the newest tree: its values and paths, and EntryWeight for each file and
-	// directory. MaxBytes is the limit.
+	// Bytes is the size of the newest tree: the sum of WeightOf for its files and directories. MaxBytes is
+	// the limit.
 	Bytes, MaxBytes int64
 
 	Changes, MaxChanges           int   // the number of changes in the history, and the limit

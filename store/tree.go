@@ -20,11 +20,12 @@ type tree struct {
 	epoch  uint64
 	cache  *pathCache
 	files  int
-	bytes  int64 // the sum of the weights of all files and directories, and of their excess metadata
+	bytes  int64 // the sum of the weights of all files and directories
 	quotas quotas
 	format int // the number in ctl.Format
 
 	overhead int64 // the part of bytes for which isOverhead is true
+	past     pastSizes
 }
 
 func newTree() tree { return tree{cache: newPathCache()} }
@@ -111,16 +112,17 @@ func (t *tree) setVersion(path string, id uint32, old, v *version) {
 		t.levels[d-1] = s.SetKind(v.entryKind(), v.seqn, t.edit)
 	}
 	t.versions.set(id, v, own, t.edit)
-	t.addBytes(path, v.weight()-old.weight(), v.excess()-old.excess())
+	t.addBytes(path, v.weight()-old.weight(), v.seqn)
 }
 
-// addBytes adds the changes of a path's weight and of its excess metadata to the totals.
-func (t *tree) addBytes(path string, more, excess int64) {
-	t.bytes += more + excess
+// addBytes adds the change of a path's weight at seqn to the totals.
+func (t *tree) addBytes(path string, more, seqn int64) {
+	t.bytes += more
+	t.past.noteGrowth(more, seqn)
 	if isOverhead(path) {
-		t.overhead += more + excess
+		t.overhead += more
 	}
-	t.quotas.addBytes(path, more)
+	t.quotas.addBytes(path, more, seqn)
 }
 
 // markDeleted marks n consecutive files as deleted at seqn in the B-tree, starting at the path first.

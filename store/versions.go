@@ -203,30 +203,27 @@ func (v *version) fileDelta() int {
 // the bytes of its path and value. It is close to the memory that the store needs for it.
 const EntryWeight = 150
 
-// weight returns the bytes that v adds to the size of the tree, and to quotas.
+// freeFields is how many bytes of a file's metadata EntryWeight covers. The time, the longest author and a
+// tag fit, so only long notes and reasons exceed it.
+const freeFields = 128
+
+// WeightOf returns the bytes that a file or directory adds to the size of the tree, and to quotas. fields is
+// the metadata of a file.
+func WeightOf(path string, value, fields []byte) int64 {
+	return int64(EntryWeight + len(path) + len(value) + max(len(fields)-freeFields, 0))
+}
+
+// weight returns WeightOf for v, or 0 unless v is a file or directory.
 func (v *version) weight() int64 {
 	if !v.isLiving() {
 		return 0
 	}
-	path, value, _ := v.record().split()
-	return int64(EntryWeight + len(path) + len(value))
-}
-
-// freeFields is how many bytes of a file's metadata count towards no limit. The time, the longest author
-// and a tag fit, so only long notes and reasons exceed it. It is below EntryWeight, so the free metadata
-// of a tree is smaller than the tree's size.
-const freeFields = 128
-
-// ExcessOf returns the bytes that the metadata of a file adds to the size of the tree. They count towards
-// no quota: a directory's metadata can take up to MaxFields/EntryWeight, or 7, times its quota.
-func ExcessOf(fields []byte) int64 { return int64(max(len(fields)-freeFields, 0)) }
-
-// excess returns ExcessOf for the metadata of v, or 0 unless v is a file.
-func (v *version) excess() int64 {
-	if !v.isFile() || len(v.record()) <= freeFields {
-		return 0
+	r := v.record()
+	path, value, _ := r.split()
+	if len(r)-len(path)-len(value) <= freeFields {
+		return WeightOf(path, value, nil)
 	}
-	return ExcessOf(v.record().fields())
+	return WeightOf(path, value, r.fields())
 }
 
 // asOf returns the version in v's chain that was current at revision at, or nil. The revision must

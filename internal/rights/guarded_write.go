@@ -151,6 +151,11 @@ func (w *GuardedWrite) Again(v store.View, result error) ([]byte, error) {
 	return w.Guard()
 }
 
+// MayReadAll reports whether the write's client may read everything below dir.
+func (w *GuardedWrite) MayReadAll(dir string) bool {
+	return w == nil || w.by.User().Below(dir) == Everywhere
+}
+
 // Result converts a write's error to the one that its client sees. Step numbers do not count the added
 // checks. A quota error omits the directory's name and size, unless the client may read the whole
 // directory.
@@ -159,7 +164,7 @@ func (w *GuardedWrite) Result(err error) error {
 		return err
 	}
 	var quota *store.QuotaError
-	if errors.As(err, &quota) && w.by.User().Below(cmp.Or(quota.Dir, "/")) != Everywhere {
+	if errors.As(err, &quota) && !w.MayReadAll(cmp.Or(quota.Dir, "/")) {
 		return store.ErrQuota
 	}
 	var at *store.StepError

@@ -13,7 +13,8 @@
 //  2. It leaves the queue when consensus has few enough writes (writes.go). A large write also needs
 //     room under the in-flight limit (inflight.go), and waits while the node pauses for a member that
 //     has fallen behind (congestion.go).
-//  3. It is checked against the limits on ranges and the quotas (quotas.go), and proposed.
+//  3. It is checked against the limits on ranges and the quotas (quotas.go), and proposed. If too many
+//     bytes are open under one of its limits, it first waits for that limit's window (windows.go).
 //  4. Consensus finishes it, and [Clients] gets the result (write_ids.go). A large write counts as
 //     in flight until it is on disk (large_writes.go).
 //

@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"container/list"
+	"slices"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/meta/origin"
@@ -88,6 +89,8 @@ type flow struct {
 	ring  *list.List      // the share's list that holds the flow; nil unless a small write is next
 	place *list.Element   // the flow's element in ring
 	turn  byteTurn[*flow] // the flow's entry in share.large
+
+	isHeld bool // the flow takes no turns, because its next write waits for a window
 }
 
 // waiting is a write in the queue.
@@ -159,13 +162,15 @@ func (l *flow) queued() int { return len(l.items) - l.head }
 
 func (l *flow) inProgress() int { return l.open + l.queued() }
 
+func (l *flow) hasLargeNext() bool { return l.queued() > 0 && isLarge(l.items[l.head].p.Mutation) }
+
 // placeFlow puts a flow into the queue that matches its next write. A large write is charged in advance,
 // so smaller writes of the same user overtake it. A bulk flow remains a bulk flow as long as its next
 // write is small.
 func (q *fairQueue) placeFlow(l *flow) {
 	s := l.share
 	defer q.placeShare(s)
-	if l.queued() > 0 && isLarge(l.items[l.head].p.Mutation) {
+	if !l.isHeld && l.hasLargeNext() {
 		l.leaveRing()
 		s.large.charge(&l.turn, len(l.items[l.head].p.Mutation))
 		return
@@ -173,7 +178,7 @@ func (q *fairQueue) placeFlow(l *flow) {
 
 	s.large.leave(&l.turn)
 	switch {
-	case l.queued() == 0:
+	case l.queued() == 0, l.isHeld:
 		l.leaveRing()
 	case l.session != "":
 		l.joinRing(&s.renewals)
@@ -251,6 +256,31 @@ func (q *fairQueue) pop(largeToo bool) (w waiting, from *flow, ok bool) {
 	}
 	from.open++
 	return q.takeFirst(from), from, true
+}
+
+// hold undoes the pop of w from a flow. The flow then takes no turns until popHeld.
+func (q *fairQueue) hold(l *flow, w waiting) {
+	if l.head > 0 {
+		l.head--
+		l.items[l.head] = w
+	} else {
+		l.items = slices.Insert(l.items, 0, w)
+	}
+	q.add(1, len(w.p.Mutation))
+	l.share.add(1, len(w.p.Mutation))
+	l.open--
+	l.isHeld = true
+	q.placeFlow(l)
+}
+
+// popHeld lets a held flow take turns again, and pops its first write. ok is false if dropOld has ended all
+// its writes.
+func (q *fairQueue) popHeld(l *flow) (w waiting, ok bool) {
+	if l.isHeld = false; l.queued() == 0 {
+		return w, false
+	}
+	l.open++
+	return q.takeFirst(l), true
 }
 
 // nextLarge returns the flow whose large write is next, and charges the write's bytes to its user.

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"math"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -59,8 +60,13 @@ type Config struct {
 	Wake     func() // asks for a turn of the loop; any goroutine may call it
 	MaxBytes int    // limit on queued bytes; the default and maximum is MaxWaitingBytes
 
-	// SessionBytes returns about how much of the tree the sessions of a user take. It must not block.
-	SessionBytes func(user string) int64
+	Sessions Sessions
+}
+
+// Sessions says how much of the tree the sessions of each user take. Its methods must not block.
+type Sessions interface {
+	BytesOf(user string) int64 // an estimate
+	HeaviestUser() string      // "" if unknown
 }
 
 // Writes holds the writes that the loop has taken, and not answered yet. It is not safe for
@@ -93,7 +99,7 @@ func New(cfg Config) *Writes {
 		st:      cfg.Store,
 		queue:   fairQueue{maxBytes: min(cfg.MaxBytes, MaxWaitingBytes)},
 		large:   largeWrites{inFlight: newInFlight(), disks: cfg.Disks, waiter: durable.Waiter{Wake: cfg.Wake}},
-		quotas:  quotaGuard{st: cfg.Store, sessionBytes: cfg.SessionBytes},
+		quotas:  quotaGuard{st: cfg.Store, sessions: cfg.Sessions},
 	}
 }
 
@@ -106,7 +112,7 @@ type openProposal struct {
 	exempt int     // the write's share of Writes.exempt, the bytes that have bypassed the in-flight limit
 	since  int64   // when the node's loop received the write
 	from   *flow   // its flow in the queue, if it waited there
-	adds   []store.Claim
+	room   reservation
 	id     openID
 
 	guarded *rights.GuardedWrite // checks the client's permissions; nil allows the write
@@ -131,7 +137,9 @@ func (w *Writes) hasBacklog() bool {
 }
 
 // CanPropose reports whether there is room for a write that waits.
-func (w *Writes) CanPropose() bool { return w.queue.canPop(w.large.admits()) && !w.isFull() }
+func (w *Writes) CanPropose() bool {
+	return !w.isFull() && (w.queue.canPop(w.large.admits()) || w.quotas.readyWindow(w.large.admits()) != nil)
+}
 
 // Propose passes new writes, and those that wait, to consensus within the limits. It reports whether
 // one of them costs more than MaxQuickCost.
@@ -139,10 +147,11 @@ func (w *Writes) Propose(now int64, ps []api.Proposal) (isExpensive bool) {
 	w.expensive = false
 	w.large.dropSaved(now)
 	for i := range ps {
-		switch p := &ps[i]; {
-		case w.queue.n == 0 && !w.isFull() && w.large.admits():
-			w.proposeNow(now, now, p, nil)
-		case !w.queue.push(now, *p):
+		p := &ps[i]
+		if w.queue.n == 0 && !w.isFull() && w.large.admits() && w.proposeNow(now, now, p, nil) == nil {
+			continue
+		}
+		if !w.queue.push(now, *p) {
 			w.clients.Fail(p.To, p.Tag, api.ErrReadonly)
 		}
 	}
@@ -150,28 +159,47 @@ func (w *Writes) Propose(now int64, ps []api.Proposal) (isExpensive bool) {
 		if w.isFull() {
 			break
 		}
-		next, from, ok := w.queue.pop(w.large.admits())
+		next, from, ok := w.popWaiting()
 		if !ok {
 			break
 		}
-		w.proposeNow(now, next.since, &next.p, from)
+		if full := w.proposeNow(now, next.since, &next.p, from); full != nil {
+			w.queue.hold(from, next)
+			w.quotas.await(full, from)
+		}
 	}
 	return w.expensive
 }
 
-// proposeNow passes a write to consensus, unless it is refused. since is when the write arrived.
-func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
-	var adds []store.Claim
+// popWaiting takes the next write from the queue. A write that has waited for a window goes first.
+func (w *Writes) popWaiting() (next waiting, from *flow, ok bool) {
+	largeToo := w.large.admits()
+	for ready := w.quotas.readyWindow(largeToo); ready != nil; ready = w.quotas.readyWindow(largeToo) {
+		from = w.quotas.endWait(ready)
+		if next, ok = w.queue.popHeld(from); ok {
+			return next, from, true
+		}
+	}
+	return w.queue.pop(largeToo)
+}
+
+// proposeNow passes a write to consensus, unless it is refused. since is when the write arrived. If the
+// write has to wait, proposeNow only returns the window that is full.
+func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) (full *window) {
+	var room reservation
 	extra, err := w.st.RangeCost(p.Mutation) // first, since the check of quotas reads the ranges
 	if err == nil {
-		adds, err = w.admitWrite(p, now > since)
+		room, full, err = w.admitWrite(p, now > since)
+	}
+	if full != nil {
+		return full
 	}
 	if err != nil {
 		if from != nil {
 			w.queue.finish(from)
 		}
 		w.clients.Fail(p.To, p.Tag, p.Guarded.Result(err))
-		return
+		return nil
 	}
 
 	extra += w.st.ExtraCost(p.Mutation)
@@ -192,7 +220,7 @@ func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
 		exempt:  exempt,
 		since:   since,
 		from:    from,
-		adds:    adds,
+		room:    room,
 		id:      openID{WriteID: p.ID},
 		guarded: p.Guarded,
 		author:  p.Author,
@@ -206,15 +234,16 @@ func (w *Writes) proposeNow(now, since int64, p *api.Proposal, from *flow) {
 	} else {
 		w.log.ProposeRepeatable(since, key, store.Identify(p.Mutation, &p.ID))
 	}
+	return nil
 }
 
 // admitWrite checks the quotas. For a large write that has waited, it first checks the write's id: the
 // client's retry at another node may have been applied meanwhile, and then the value need not cross the
 // links again.
-func (w *Writes) admitWrite(p *api.Proposal, hasWaited bool) ([]store.Claim, error) {
+func (w *Writes) admitWrite(p *api.Proposal, hasWaited bool) (reservation, *window, error) {
 	if hasWaited && isLarge(p.Mutation) && !p.ID.IsZero() {
 		if err := w.st.CheckID(&p.ID); err != nil {
-			return nil, err
+			return reservation{}, nil, err
 		}
 	}
 	return w.quotas.admitWrite(p)
@@ -237,7 +266,7 @@ func (w *Writes) Finish(now int64, d *consensus.Done) {
 	p := w.open.Take(d.Key)
 	w.openBytes -= p.size
 	w.exempt -= p.exempt
-	w.quotas.release(p.adds)
+	w.quotas.release(p.room)
 	if p.from != nil {
 		w.queue.finish(p.from)
 	}
@@ -302,6 +331,7 @@ func (w *Writes) End(rest []api.Proposal) {
 	for next, _, ok := w.queue.pop(true); ok; next, _, ok = w.queue.pop(true) {
 		w.clients.Fail(next.p.To, next.p.Tag, api.ErrReadonly)
 	}
+	w.queue.dropOld(math.MaxInt64, func(held api.Proposal) { w.clients.Fail(held.To, held.Tag, api.ErrReadonly) })
 	for _, p := range w.open.Slots() {
 		if p.to != nil {
 			w.clients.Fail(p.to, p.tag, api.ErrOutcomeUnknown)
@@ -330,6 +360,7 @@ func (w *Writes) Probe(now time.Time) { w.large.Probe(now) }
 func (w *Writes) NoteLinks(now int64, nodes int, trips RoundTrips) (slowsUploads bool) {
 	w.openLimit = openLimitFor(trips.Distance)
 	w.large.SetNodes(nodes)
+	w.quotas.otherNodes = int64(min(nodes-1, maxOtherNodes))
 	w.congestion.update(now, w.hasBacklog(), !w.large.IsEmpty(), trips)
 	w.large.isPaused = w.congestion.pauses
 	return w.congestion.slowsUploads

@@ -209,7 +209,7 @@ func TestRandomWritesLeaveNothingBehind(t *testing.T) {
 		}
 		assert.Equal(t, slices.Repeat([]int{1}, sent), answered)
 		assert.T(t, n.large.IsEmpty())
-		assert.Equal(t, make([]int, 5), []int{n.openBytes, n.exempt, n.queue.bytes, len(n.queue.flows), len(n.quotas.pending)})
+		assert.Equal(t, make([]int, 5), []int{n.openBytes, n.exempt, n.queue.bytes, len(n.queue.flows), int(n.quotas.tree.adds)})
 	})
 }
 

@@ -50,6 +50,13 @@ func (c *Census) BytesOf(user string) int64 {
 	return min(latest.bytes[user], c.Store.Overhead())
 }
 
+// HeaviestUser returns the user with the largest sessions by the latest count, or "" before the first count.
+// It does not wait.
+func (c *Census) HeaviestUser() string {
+	latest, _ := c.refresh()
+	return latest.use.User
+}
+
 // Use returns the size of all sessions, and the user who has the largest part. If the tree has changed
 // much since the latest count, Use waits for a new count, until ctx ends.
 func (c *Census) Use(ctx context.Context) proto.SessionUse {
@@ -110,8 +117,7 @@ func countSessions(v store.View) count {
 	for _, dir := range []string{ctl.Sessions, ctl.Links + ctl.Sessions} {
 		v.Walk(store.MustCompileGlob(dir+"/**"), func(path string, value []byte, _ int64) bool {
 			f, _ := v.File(path)
-			user, size := origin.UserOrAddr(origin.Of(f.Fields).Author), int64(store.EntryWeight+len(path)+len(value))
-			size += store.ExcessOf(f.Fields)
+			user, size := origin.UserOrAddr(origin.Of(f.Fields).Author), store.WeightOf(path, value, f.Fields)
 			n.use.Bytes += size
 			if n.bytes[user] += size; n.bytes[user] > n.use.UserBytes {
 				n.use.User, n.use.UserBytes = user, n.bytes[user]

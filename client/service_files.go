@@ -98,6 +98,10 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 		right = right && at == want.place && string(owner) == r.session.name && bytes.Equal(f.Value, want.value)
 	}
 
+	if isListed := right && want.place == listed; isListed != r.isListed {
+		r.isListed = isListed
+		r.client.conns.cfg.Log.Debug(clientlog.Listing, "path", r.paths[listed], "listed", isListed)
+	}
 	if right {
 		return nil
 	}

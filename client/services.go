@@ -39,6 +39,7 @@ type Registration struct {
 	ownerNames  []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote    []byte   // the metadata (wantedFile.note) of the latest write that was not refused
 	mark        markState
+	isListed    bool   // the latest views had the wanted file in the service's directory
 	mayBeListed bool   // the session may own the file in the service's directory
 	unusable    string // the last warning that warnIfUnusable has logged, or ""
 

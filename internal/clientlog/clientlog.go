@@ -9,6 +9,7 @@ const (
 	ConnectionLost = "connection lost"
 	OtherCluster   = "another cluster answers"
 	NotRegistered  = "a service cannot be registered"
+	Listing        = "the listing of a service has changed" // the attribute "listed" is true or false
 	Unusable       = "callers cannot use the address of a service"
 	Drained        = "a service is drained"
 	Undrained      = "a service is no longer drained"

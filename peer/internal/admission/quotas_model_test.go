@@ -272,9 +272,9 @@ func (m *quotaModel) finish(hasQuota bool) {
 }
 
 func TestSizeStaysNearLimit(t *testing.T) {
-	seeds := 40
+	seeds := 120
 	if testing.Short() {
-		seeds = 12
+		seeds = 40
 	}
 	for seed := range seeds {
 		nodes, hasQuota := 1+seed%2*2, seed%4 < 2

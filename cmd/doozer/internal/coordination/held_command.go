@@ -72,6 +72,7 @@ func reportDoubts(inv *subcmd.Invocation, s stateful) (stop func()) {
 // printDoubts prints each time that a live session goes into doubt or recovers, until the session or ctx
 // ends.
 func printDoubts(ctx context.Context, inv *subcmd.Invocation, s stateful) {
+	wasRefused := false
 	for state := client.SessionAlive; ; {
 		var err error
 		state, err = s.AwaitChange(ctx, state)
@@ -79,11 +80,25 @@ func printDoubts(ctx context.Context, inv *subcmd.Invocation, s stateful) {
 		case err != nil, state == client.SessionEnded:
 			return
 		case state == client.SessionInDoubt:
-			inv.Report("the session is in doubt: the cluster has not renewed it")
+			if wasRefused = isRefused(s); !wasRefused { // the client's log reports a refusal
+				inv.Report("the session is in doubt: the cluster has not renewed it")
+			}
+		case wasRefused:
+			inv.Report("the service is registered")
 		default:
 			inv.Report("the session is alive again")
 		}
 	}
+}
+
+// isRefused reports whether s is a registration whose file the cluster refuses.
+func isRefused(s stateful) bool {
+	r, ok := s.(*client.Registration)
+	if !ok {
+		return false
+	}
+	problem := r.Problem()
+	return errors.Is(problem, client.ErrQuota) || errors.Is(problem, client.ErrPermission)
 }
 
 // hold is a session or a lock.

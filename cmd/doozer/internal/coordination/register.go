@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -82,6 +83,10 @@ type service struct {
 	replace     bool
 	isUnusable  bool        // DNS, templates or Prometheus would skip the instance: see services.CheckRegistered
 	isDrained   atomic.Bool // "doozer drain" has taken the instance out of rotation
+
+	reportMu      sync.Mutex
+	isListed      bool // the cluster has confirmed the instance's file
+	awaitsListing bool // the service has become healthy, which is reported once it is listed
 }
 
 func (s *service) setDrain(text string) (err error) {
@@ -102,6 +107,7 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 	s.warnOfValue(inv)
 	s.health.check.Changed = func(reason error) { s.reportHealth(inv, reason) }
 	inv.OnDrain = func(isDrained bool) { s.reportDrain(inv, isDrained) }
+	inv.OnListing = func(isListed bool) { s.noteListing(inv, isListed) }
 	defer s.health.awaitCommand()
 	if err := s.health.chooseCheck(inv); err != nil {
 		return err
@@ -179,16 +185,38 @@ func (s *service) registerInBackground(inv *subcmd.Invocation, cfg client.Config
 }
 
 func (s *service) reportHealth(inv *subcmd.Invocation, reason error) {
+	s.reportMu.Lock()
+	defer s.reportMu.Unlock()
+	s.awaitsListing = false
 	switch {
 	case reason != nil:
 		inv.Report("the service is unhealthy, and not listed: %.500s", cli.OneLine(reason))
 	case s.isDrained.Load():
 		inv.Report("the service is healthy, but drained")
-	case s.isUnusable:
-		inv.Report("the service passes its check, and is listed, but unusable")
 	default:
-		inv.Report("the service is healthy, and listed")
+		s.awaitsListing = true
+		s.reportListedLocked(inv)
 	}
+}
+
+func (s *service) noteListing(inv *subcmd.Invocation, isListed bool) {
+	s.reportMu.Lock()
+	defer s.reportMu.Unlock()
+	s.isListed = isListed
+	s.reportListedLocked(inv)
+}
+
+// reportListedLocked reports a service that has become healthy, once the cluster lists it. The cluster can
+// refuse that, which the client's log reports.
+func (s *service) reportListedLocked(inv *subcmd.Invocation) {
+	if !s.awaitsListing || !s.isListed {
+		return
+	}
+	if s.awaitsListing = false; s.isUnusable {
+		inv.Report("the service passes its check, and is listed, but unusable")
+		return
+	}
+	inv.Report("the service is healthy, and listed")
 }
 
 func (s *service) reportDrain(inv *subcmd.Invocation, isDrained bool) {

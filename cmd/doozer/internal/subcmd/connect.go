@@ -66,7 +66,7 @@ type reachLog struct {
 func (inv *Invocation) NewReachLog() *slog.Logger { return slog.New(&reachLog{inv: inv}) }
 
 // Handle prints the client's messages about connections, registrations and saved copies, and passes
-// those about drains to OnDrain.
+// those about drains and listings to OnDrain and OnListing.
 func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,6 +88,8 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.inv.Report("%s", attribute(rec, "why"))
 	case (rec.Message == clientlog.Drained || rec.Message == clientlog.Undrained) && r.inv.OnDrain != nil:
 		r.inv.OnDrain(rec.Message == clientlog.Drained)
+	case rec.Message == clientlog.Listing && r.inv.OnListing != nil:
+		r.inv.OnListing(attribute(rec, "listed") == "true")
 	case rec.Message == clientlog.NotRegistered:
 		r.inv.Report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	default:

@@ -39,6 +39,8 @@ type Invocation struct {
 
 	// OnDrain, if set, is called when this process's service instance is drained or undrained.
 	OnDrain func(isDrained bool)
+	// OnListing, if set, is called when the cluster begins or ceases to list this process's service instance.
+	OnListing func(isListed bool)
 
 	Line    []string // the arguments as they were typed
 	Verb    Verb     // the subcommand being run

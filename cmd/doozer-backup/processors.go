@@ -10,11 +10,10 @@ import (
 // goroutines in sequence before it is on disk and reported to the node, and a client may be waiting
 // meanwhile. Waking a goroutine on another processor takes longer than its work, so one processor is
 // fastest. While a long task runs, all processors are used, so that changes do not wait for the task.
+// Their number is Go's default, which follows the present CPU limit, unlike any number that is set.
 //
 // A nil *processors changes nothing.
 type processors struct {
-	all int // the original value of GOMAXPROCS
-
 	mu    sync.Mutex
 	tasks int // the number of runLong calls in progress
 }
@@ -24,7 +23,8 @@ func newProcessors() *processors {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return nil
 	}
-	return &processors{all: runtime.GOMAXPROCS(1)}
+	runtime.GOMAXPROCS(1)
+	return new(processors)
 }
 
 // runLong calls task with all processors enabled. It is for work that takes more than a few milliseconds
@@ -42,7 +42,7 @@ func (p *processors) addTask(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tasks += n; p.tasks > 0 {
-		runtime.GOMAXPROCS(p.all)
+		runtime.SetDefaultGOMAXPROCS()
 	} else {
 		runtime.GOMAXPROCS(1)
 	}
@@ -51,6 +51,6 @@ func (p *processors) addTask(n int) {
 // restore gives the runtime all processors again. No task may be running.
 func (p *processors) restore() {
 	if p != nil {
-		runtime.GOMAXPROCS(p.all)
+		runtime.SetDefaultGOMAXPROCS()
 	}
 }

@@ -12,8 +12,7 @@ import (
 // waking a goroutine on another processor takes longer than its work. So the program uses one processor
 // until that is busy, and then all processors until the load drops. A nil *processors changes nothing.
 type processors struct {
-	all   int       // the original value of GOMAXPROCS
-	set   func(int) // sets GOMAXPROCS
+	use   func(all bool) // sets GOMAXPROCS
 	start time.Time
 	next  atomic.Int64 // when the next measurement is due, in nanoseconds after start
 
@@ -38,13 +37,22 @@ const (
 // newProcessors reduces the runtime to one processor. It changes nothing, and returns nil, if the
 // environment sets GOMAXPROCS, there is only one processor, or the CPU time is not available.
 func newProcessors() *processors {
-	all := runtime.GOMAXPROCS(0)
-	if _, measurable := cpuTime(); !measurable || all == 1 || os.Getenv("GOMAXPROCS") != "" {
+	if _, measurable := cpuTime(); !measurable || runtime.GOMAXPROCS(0) == 1 || os.Getenv("GOMAXPROCS") != "" {
 		return nil
 	}
-	p := &processors{all: all, set: func(n int) { runtime.GOMAXPROCS(n) }, start: time.Now()}
-	p.set(1)
+	p := &processors{use: useProcessors, start: time.Now()}
+	p.use(false)
 	return p
+}
+
+// useProcessors gives the runtime one processor, or all. All are Go's default, which follows the present CPU
+// limit, unlike any number that is set.
+func useProcessors(all bool) {
+	if all {
+		runtime.SetDefaultGOMAXPROCS()
+	} else {
+		runtime.GOMAXPROCS(1)
+	}
 }
 
 // measure adapts the number of processors to the load, if the latest measurement was long enough ago. It
@@ -74,9 +82,9 @@ func (p *processors) adapt(now, cpu time.Duration) {
 	switch {
 	case !p.many && load > highLoad:
 		p.many = true
-		p.set(p.all)
+		p.use(true)
 	case p.many && now-p.busy >= calmTime:
 		p.many = false
-		p.set(1)
+		p.use(false)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestProcessors(t *testing.T) {
 	const calmMeasurements = int(calmTime / measureEvery)
 	in := 1
-	p := &processors{all: 8, set: func(n int) { in = n }}
+	p := &processors{use: func(all bool) { in = map[bool]int{false: 1, true: 8}[all] }}
 	var now, cpu time.Duration
 	run := func(load float64, measurements int) int {
 		for range measurements {

@@ -20,6 +20,7 @@ const (
 
 	defaultMaxOutput = 64 << 20  // more unsent output than this closes the connection
 	defaultSoftLimit = 256 << 10 // with this much unsent output, the server stops reading, and streams pause
+	tightSoftLimit   = 16 << 10  // the soft limit while ConnConfig.Budget is short
 )
 
 // ErrSlowReader ends a connection whose other end leaves too much output unread.
@@ -32,10 +33,19 @@ type ConnConfig struct {
 	// Mark is the soft limit: the bytes of waiting output at which TryQueue refuses and OutputReady
 	// waits. 0 means 256 KiB.
 	Mark int
+	// Budget can lower the soft limit. It may be nil.
+	Budget OutputBudget
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
 	Traffic *Traffic          // counts the connection's bytes; may be nil
 	Own     *Traffic          // a second, unshared byte counter that SetTraffic leaves alone; may be nil
+}
+
+// OutputBudget is the memory that the output of several connections shares.
+type OutputBudget interface {
+	// MayQueue receives the result of Conn.Buffers, and reports whether more output may wait. It is not
+	// called while little output waits. It must not use the connection.
+	MayQueue(buffers int) bool
 }
 
 // Conn is a connection that carries frames. InputReady, Read, Next, OutputReady, TryAwait,

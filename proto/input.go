@@ -10,12 +10,14 @@ import (
 	"time"
 )
 
-// input is the receiving direction of a connection. Only the reader uses it, except for partials.
+// input is the receiving direction of a connection. Only the reader uses it, except for partials and
+// grown.
 type input struct {
 	buf      []byte // buf[r:w] was received, and Next has not returned it yet
 	r, w     int
 	state    inputState
 	partials atomic.Uint64 // odd while a frame is incomplete: see setPartial
+	grown    atomic.Int32  // the size of buf up to keepBuffer, or 0 while it is the first buffer
 }
 
 // inputState says whether the descriptor of a polled connection may have input. Without a poller it
@@ -158,6 +160,7 @@ func (c *Conn) makeRoom() {
 	case len(left) == len(in.buf):
 		c.cfg.Bulk.grow(c, 2*len(in.buf))
 		in.buf = c.buffers.grow(left, len(left))[:2*len(left)]
+		in.grown.Store(int32(min(len(in.buf), keepBuffer)))
 	case in.r > 0:
 		copy(in.buf, left)
 	}

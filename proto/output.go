@@ -141,7 +141,7 @@ func (c *Conn) Probe() error {
 func (c *Conn) TryQueue(m Marshaler) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil || c.output.pendingBytes() >= c.cfg.Mark {
+	if c.err != nil || c.atSoftLimitLocked() {
 		return false
 	}
 	c.output.addFrame(m, c.buffers)
@@ -186,7 +186,27 @@ func (c *Conn) TryAwait() (ok bool, err error) {
 
 // atSoftLimitLocked reports whether the connection is open and its unsent output has reached the soft
 // limit, so that Await has to wait.
-func (c *Conn) atSoftLimitLocked() bool { return c.err == nil && c.output.pendingBytes() >= c.cfg.Mark }
+func (c *Conn) atSoftLimitLocked() bool {
+	n := c.output.pendingBytes()
+	isTight := n >= tightSoftLimit && c.cfg.Budget != nil && !c.cfg.Budget.MayQueue(c.buffersLocked())
+	return c.err == nil && (isTight || n >= c.cfg.Mark)
+}
+
+// Buffers returns the bytes of the connection's buffers, without the input that ConnConfig.Bulk limits, and
+// without large values, which are not copied. With trim, it first drops the unused buffers for output.
+func (c *Conn) Buffers(trim bool) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if o := &c.output; trim && o.pendingBytes() == 0 {
+		o.queued, o.spare = outgoing{}, nil
+	}
+	return c.buffersLocked()
+}
+
+func (c *Conn) buffersLocked() int {
+	o := &c.output
+	return cap(o.queued.own) + cap(o.current.own) + cap(o.spare) + int(c.input.grown.Load())
+}
 
 // Drain writes all queued output, and waits until the network has taken it. It returns the reason
 // if the connection ended.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
 )
@@ -24,7 +25,7 @@ func (c *conn) Evict() {
 func (s *Server) removePending(c *conn) { s.limits.RemovePending(api.TCP, c) }
 
 // admit makes a pending connection a client. The error is api.ErrFull, with the reason for the log.
-func (s *Server) admit(c *conn) error {
+func (s *Server) admit(c *conn, who *rights.Login) error {
 	local, remote := hostAddr(c.pc.LocalAddr()), hostAddr(c.pc.RemoteAddr())
 	standing := api.Ordinary
 	switch {
@@ -34,6 +35,11 @@ func (s *Server) admit(c *conn) error {
 		standing = api.AtPeer
 	case c.presentsClusterSecret():
 		standing = api.HasSecret
+	}
+
+	c.chargeTo(who)
+	if err := s.limits.ReserveClient(&c.memory, api.ConnBytes, standing); err != nil {
+		return err
 	}
 
 	s.mu.Lock()
@@ -74,6 +80,7 @@ func (c *conn) presentsClusterSecret() bool {
 // removeClientLocked stops counting a connection that has ended against the limits.
 func (s *Server) removeClientLocked(c *conn) {
 	s.removePending(c)
+	s.limits.Ledger.Close(&c.memory)
 	if c.admitted {
 		s.limits.ReleaseClient(hostAddr(c.pc.RemoteAddr()))
 		s.limits.Balancer.Remove(&c.scratch.balanced)
@@ -105,16 +112,19 @@ func (c *conn) identify(frame []byte) error {
 		c.cfg.Counts.TCP.Add(&c.meter, c.pc.RemoteAddr().String())
 	}
 
-	level := c.level
+	level, client := c.level, c.who
 	if c.call.Verb == proto.Request_ACCESS {
-		who, _ := c.cfg.Secrets.Identify(c.cfg.Node.Users(), c.call.Value)
+		who, ok := c.cfg.Secrets.Identify(c.cfg.Node.Users(), c.call.Value)
 		level = max(level, access.LevelOf(who.User()))
+		if ok {
+			client = who
+		}
 	}
 	if level < access.Read {
 		return nil
 	}
 
-	if err := c.srv.admit(c); err != nil {
+	if err := c.srv.admit(c, client); err != nil {
 		if i, ok := c.begin(); ok {
 			c.finish(i, failed(err))
 		}
@@ -161,5 +171,8 @@ func (c *conn) nameJournal() string {
 	}
 	c.open = true
 	c.savesTree.Store(true)
+	if !c.pending {
+		c.chargeTo(c.who)
+	}
 	return c.cfg.Journal
 }

@@ -184,7 +184,7 @@ func TestStreamsInAll(t *testing.T) {
 // Watches keep out neither the node's journal nor the renewal of a session.
 func TestStreamsThatAlwaysHaveRoom(t *testing.T) {
 	h := startWithJournal(t, func(cfg *Config) { nodeOf(cfg).Most.Watches = 1 })
-	assert.Equal(t, nil, h.srv.limits.BeginWait(new(api.Request)))
+	assert.Equal(t, nil, h.srv.limits.BeginWait(new(api.Request), 0))
 
 	tool := dial(t, h)
 	tool.send(a(self).journal("J1"), a(watch).path("/a").rev(1))

@@ -52,6 +52,8 @@ type conn struct {
 	open       bool           // Config.Closed, which refuses clients until the node is ready, no longer applies.
 	author     string         // the author recorded with the client's changes
 	fields     []byte         // a reusable buffer for the fields of changes
+	frameBytes int            // the size of the current request
+	endsBatch  bool           // the current request keeps much memory, so the limits are checked before the next one
 	renewed    time.Time      // when the latest renewal of a session arrived
 
 	live *sync.WaitGroup // counts the connection until it has ended
@@ -72,6 +74,10 @@ type conn struct {
 	jobs     []func() // long reads that wait for a worker
 	workers  int
 	streams  int
+
+	// memory is what the connection makes the node keep: see memory.go.
+	memory  api.Holder
+	blocked atomic.Int32 // the goroutines that wait until the client reads
 
 	// watchesAll counts the open watches of /**. While there is one, the journals do not sync early just
 	// because this client learns a revision: see tellsRev.
@@ -102,6 +108,7 @@ func newConn(srv *Server, nc net.Conn) *conn {
 
 	c.pc = proto.NewConn(nc, proto.ConnConfig{
 		MaxOutput: cfg.MaxOutput,
+		Budget:    &c.memory,
 		Bulk:      &srv.limits.Bulk,
 		Traffic:   &cfg.Counts.Clients,
 		Own:       &c.meter.Traffic,
@@ -120,6 +127,9 @@ func newConn(srv *Server, nc net.Conn) *conn {
 func (c *conn) setClient(who *rights.Login) {
 	c.who, c.level, c.author = who, access.LevelOf(who.User()), who.Author(hostAddr(c.pc.RemoteAddr()))
 	c.cfg.Counts.TCP.SetUser(&c.meter, who.Name())
+	if !c.pending {
+		c.chargeTo(who)
+	}
 	limit := c.cfg.MaxFrame
 	if c.level < access.Read {
 		limit = min(limit, maxPendingFrame)
@@ -197,6 +207,7 @@ func (c *conn) pollEnded(err error) error {
 // calls Input again later. served is false if there was nothing to serve.
 func (c *conn) serveBatch() (served bool, err error) {
 	if ok, err := c.pc.OutputReady(); !ok {
+		c.chargeRequests()
 		return false, err
 	}
 	if !c.roomReady() {
@@ -237,7 +248,10 @@ func (c *conn) takeRequests() error {
 			}
 		}
 		c.countRequest()
-		c.serveRequest()
+		c.frameBytes, c.endsBatch = len(frame), false
+		if c.serveRequest(); c.endsBatch {
+			return nil
+		}
 	}
 	return nil
 }

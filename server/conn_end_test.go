@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -243,17 +242,12 @@ func TestHalfRequests(t *testing.T) {
 	deaf.recv()
 }
 
-// reaperFor returns a reaper that allows so many unread bytes. The server's own one allows more.
-func (h *testServer) reaperFor(unread int) reaper {
-	return reaper{srv: h.srv, limits: api.NewLimits(api.LimitsConfig{Buffers: unread}), samples: map[*conn]connSample{}}
-}
-
 // When unread responses fill the memory, the server ends connections whose clients do not read.
 // Slow readers stay.
 func TestUnreadAnswersOfAll(t *testing.T) {
-	h := start(t, nil)
+	h := start(t, func(cfg *Config) { nodeOf(cfg).Most.Memory = 4 * api.ConnBytes })
 	h.node.write(t, set(t, "/big", string(make([]byte, 1_000_000))))
-	r := h.reaperFor(1)
+	r := reaper{srv: h.srv}
 	deaf := dial(t, h)
 	deaf.expectQuiet()
 	served := h.conns() // of deaf
@@ -305,27 +299,6 @@ func TestSluggish(t *testing.T) {
 	assert.T(t, now.readsSlowly(connSample{unread: 1, progress: 50_000}))
 	assert.T(t, !now.readsSlowly(connSample{unread: 1, progress: 30_000}))
 	assert.T(t, !now.readsSlowly(connSample{}))
-}
-
-// TestRelieve: the server ends the client with the most unread bytes first, and only as many
-// clients as necessary.
-func TestRelieve(t *testing.T) {
-	h := start(t, nil)
-	r := h.reaperFor(550)
-	for range 4 {
-		dial(t, h).expectQuiet()
-	}
-
-	var all []*conn
-	for c := range h.conns() {
-		all = append(all, c)
-		r.samples[c] = connSample{unread: 100 * len(all)}
-	}
-
-	r.endSlowReaders(slices.Clone(all[:3])) // the one with 400 reads
-	poll.Until(t, "two had to go", func() bool { return len(h.conns()) == 2 })
-	left := h.conns()
-	assert.T(t, left[all[0]] && left[all[3]])
 }
 
 func TestRequestsAreLoggedWhenDebugging(t *testing.T) {

@@ -33,6 +33,8 @@
 // isFullLocked.
 //
 // api.Limits decides whether another stream may begin. It counts those of TCP and HTTP together.
+// It also charges each connection's memory to its user, and refuses, throttles or disconnects the heaviest
+// user first (memory.go).
 //
 // # Admission
 //

@@ -45,6 +45,8 @@ func (c *conn) readLater(rd *read, await func(context.Context) (store.View, erro
 	return c.startStream(rd.index, func(ctx context.Context) error {
 		v, err := await(ctx)
 		if err = cmp.Or(err, ctx.Err()); err == nil {
+			c.keepView(rd, v)
+			defer c.dropView(rd)
 			c.answerLongRead(ctx, v, rd)
 		}
 		return err
@@ -105,10 +107,12 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 	if err := rd.checkRights(visible.New(ctx, c.cfg.Store.View(), who)); err != nil {
 		return err
 	}
+	defer c.dropView(rd)
 	for part, err := range c.cfg.Past.Parts(ctx, rd.rev, rd.path) {
 		if err != nil {
 			return err
 		}
+		c.keepView(rd, part.View)
 		part.Search(ctx, who, *rd.glob, func(f *store.File) bool {
 			goesOn = send(f)
 			return goesOn

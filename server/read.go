@@ -106,7 +106,7 @@ func (c *conn) serveWalk(i int32) error {
 		return missingArg("path")
 	}
 
-	g, err := store.CompileGlob(string(c.call.Path))
+	g, err := c.compileGlob(i)
 	if err != nil {
 		return err
 	}

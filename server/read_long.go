@@ -51,7 +51,9 @@ func (c *conn) runJobs() {
 // cancelled, and when the client closes its sending half, which looks the same as a client that has
 // left. A throttled search then wakes up, and finds out whether it has to end: see endingWithRequest.
 func (c *conn) startRead(v store.View, rd read) {
+	c.keepView(&rd, v)
 	c.startJob(func() {
+		defer c.dropView(&rd)
 		ctx, stop := context.WithCancel(c.ctx)
 		defer stop()
 		c.mu.Lock()

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -31,10 +30,9 @@ const (
 //     and do not read their responses, and clients that have sent a part of a request and hardly send
 //     the rest. While responses wait, the server does not read a connection, so it does not notice by
 //     itself that the client has closed that half.
-//   - One checks the memory of unread responses, with limitMemory.
+//   - One reports to api.Ledger what waits for clients to read, with limitMemory.
 type reaper struct {
 	srv     *Server
-	limits  *api.Limits          // has the memory limit for unread responses; nil in the reaper of stalled connections
 	samples map[*conn]connSample // the connections' states at the latest check
 }
 
@@ -66,7 +64,7 @@ func (s connSample) sendsSlowly(since connSample) bool {
 // runReapers periodically disconnects stalled clients, and slow readers whose responses take too much
 // memory, until ended is closed.
 func (s *Server) runReapers(ended <-chan struct{}) {
-	stalled, memory := reaper{srv: s}, reaper{srv: s, limits: s.limits}
+	stalled, memory := reaper{srv: s}, reaper{srv: s}
 	slow := time.Tick(stallTimeout)
 	for {
 		select {
@@ -110,35 +108,28 @@ func (r *reaper) endStalled() {
 	}
 }
 
-// limitMemory ends slow readers if the unread responses of all clients exceed the limit.
+// limitMemory brings the charges of all connections up to date, and lets api.Ledger end the readers that
+// keep too much.
 func (r *reaper) limitMemory() {
-	var slow []*conn
+	var readers []api.Backlog
 	before := r.takeSamples()
-	for c, now := range r.samples {
-		if now.readsSlowly(before[c]) {
-			slow = append(slow, c)
+	for _, c := range r.srv.allConns() {
+		buffers, now := c.rechargeBuffers(), r.samples[c]
+		if now.unread > 0 || c.memory.Keeps() {
+			readers = append(readers, api.Backlog{
+				Holder: &c.memory, Unread: max(0, now.unread-buffers), IsSlow: now.readsSlowly(before[c]),
+				Disconnect: c.endReader,
+			})
 		}
 	}
-	r.endSlowReaders(slow)
+	r.srv.limits.Ledger.Relieve(api.TCP, readers, r.srv.cfg.Store)
 }
 
-// endSlowReaders ends slow readers, the one with most unread bytes first, until all unread
-// responses are within the limit.
-func (r *reaper) endSlowReaders(slow []*conn) {
-	unread := 0
-	for _, s := range r.samples {
-		unread += s.unread
-	}
-	slices.SortFunc(slow, func(a, b *conn) int { return cmp.Compare(r.samples[b].unread, r.samples[a].unread) })
-	room := r.limits.UnreadRoom(api.TCP, unread)
-	for _, c := range slow {
-		if unread <= room {
-			break
-		}
-		unread -= r.samples[c].unread
-		r.endConn(c, &r.srv.cfg.Counts.Ended.Unread)
-	}
-	r.limits.UnreadRoom(api.TCP, unread)
+// endReader ends a connection whose unread responses keep too much memory.
+func (c *conn) endReader(why error) {
+	c.cfg.Counts.Ended.Unread.Add(1)
+	c.cfg.Warn("connection ended", "client", c.pc.RemoteAddr(), "err", why)
+	c.pc.Close()
 }
 
 func (r *reaper) endConn(c *conn, counter *atomic.Int64) {

@@ -18,6 +18,9 @@ import (
 func (c *conn) freeRequests() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.memory.IsThrottled() {
+		return min(throttledRequests, c.cfg.MaxOutstanding-c.requests.used)
+	}
 	return c.cfg.MaxOutstanding - c.requests.used
 }
 
@@ -29,6 +32,7 @@ func (c *conn) freeRequests() int {
 func (c *conn) roomReady() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.chargeRequestsLocked()
 	for !c.closed && c.isFullLocked() {
 		if c.pc.Polled() {
 			c.paused = true // signalRoomLocked resumes reading.
@@ -52,7 +56,7 @@ func (c *conn) isFullLocked() bool {
 	if uploads && !c.isLocal && c.cfg.Congested != nil && c.cfg.Congested.Load() {
 		return true
 	}
-	return c.requests.used >= c.cfg.MaxOutstanding || c.requests.bytes >= c.cfg.MaxWriting
+	return c.isThrottledLocked() || c.requests.used >= c.cfg.MaxOutstanding || c.requests.bytes >= c.cfg.MaxWriting
 }
 
 // signalRoomLocked wakes the connection's reader, since the outstanding requests may be below the limits
@@ -82,6 +86,7 @@ func (c *conn) begin() (i int32, ok bool) {
 	i = c.requests.acquire(call.Tag, hasTag, call.Verb)
 	c.requests.all[i].hasRev = c.srv.verbs.find(call.Verb).Revision
 	c.requests.all[i].who = c.who
+	c.requests.setKept(i, c.frameBytes)
 	c.requests.all[i].wantsStamp = call.All(proto.HasStamp) && (c.level >= access.Read || call.Verb == proto.Request_ACCESS)
 	return i, true
 }
@@ -123,7 +128,7 @@ func (c *conn) tryFinish(i int32, r *reply) bool {
 // awaitFinish ends a request with its last response. It blocks while the client leaves too much unread.
 func (c *conn) awaitFinish(i int32, r *reply) {
 	for !c.tryFinish(i, r) {
-		if c.pc.Await() != nil {
+		if c.awaitOutput() != nil {
 			c.release(i)
 			break
 		}
@@ -142,10 +147,18 @@ func (c *conn) awaitSend(i int32, r *reply) bool {
 		if silent || ok {
 			return ok
 		}
-		if c.pc.Await() != nil {
+		if c.awaitOutput() != nil {
 			return false
 		}
 	}
+}
+
+// awaitOutput blocks while the client leaves too much unread. It returns an error if the connection has
+// ended.
+func (c *conn) awaitOutput() error {
+	c.blocked.Add(1)
+	defer c.blocked.Add(-1)
+	return c.pc.Await()
 }
 
 // trySendOne sends one of a request's responses without waiting. It returns false while the client
@@ -180,6 +193,7 @@ func (c *conn) release(i int32) {
 
 func (c *conn) releaseLocked(i int32) {
 	c.removeStreamLocked(i)
+	c.memory.Release(int(c.requests.all[i].reserved))
 	c.requests.release(i)
 	c.signalRoomLocked()
 }
@@ -209,6 +223,9 @@ type request struct {
 	// its retries.
 	recorded bool
 
+	kept     int32 // bytes that the request keeps, other than its mutation and what is reserved
+	reserved int32 // bytes that are reserved for the request's stream
+
 	write api.OpenWrite
 
 	countsDeleted bool  // the answer to a successful write says how many files it has deleted
@@ -229,6 +246,7 @@ type requestTable struct {
 	free  int32 // the first free index
 	used  int   // indexes that are not free
 	bytes int   // size of all proposed mutations
+	kept  int   // the sum of request.kept
 	// chains has the first index of each hash chain, by the low bits of a tag. len(chains) == len(all),
 	// which is a power of two.
 	chains []int32
@@ -268,6 +286,13 @@ func (s *requestTable) acquire(tag int32, hasTag bool, verb proto.Request_Verb) 
 func (s *requestTable) setMutation(i int32, mutation []byte) {
 	s.bytes += len(mutation) - len(s.all[i].mutation)
 	s.all[i].mutation = mutation
+	s.setKept(i, 0)
+}
+
+// setKept sets the bytes that request i keeps.
+func (s *requestTable) setKept(i int32, bytes int) {
+	s.kept += bytes - int(s.all[i].kept)
+	s.all[i].kept = int32(bytes)
 }
 
 // silence cancels a request: it gets no further responses, and its tag can be used again.
@@ -283,6 +308,7 @@ func (s *requestTable) release(i int32) {
 	}
 	s.unlink(i)
 	s.bytes -= len(s.all[i].mutation)
+	s.kept -= int(s.all[i].kept)
 	s.all[i] = request{next: s.free}
 	s.free = i
 	s.used--
@@ -307,22 +333,34 @@ func (s *requestTable) unlink(i int32) {
 	s.all[i].linked = false
 }
 
-// grow doubles the array, which is full, and the chains.
-func (s *requestTable) grow() {
-	old := len(s.all)
-	size := max(8, 2*old)
-	s.all = append(s.all, make([]request, size-old)...)
-	s.chains = slices.Repeat([]int32{none}, size)
+// minRequests is the size of the first array of requests.
+const minRequests = 8
 
-	for i := range s.all[:old] {
-		if s.all[i].linked {
-			s.link(int32(i))
+// grow doubles the array, which is full.
+func (s *requestTable) grow() { s.resize(max(minRequests, 2*len(s.all))) }
+
+// shrink halves the array as often as possible. Outstanding requests keep their indexes.
+func (s *requestTable) shrink() {
+	size := len(s.all)
+	for size > minRequests && !slices.ContainsFunc(s.all[size/2:size], func(r request) bool { return r.used }) {
+		size /= 2
+	}
+	if size < len(s.all) {
+		s.resize(size)
+	}
+}
+
+// resize replaces the array, and rebuilds the chains and the free list.
+func (s *requestTable) resize(size int) {
+	old := s.all
+	s.all, s.chains, s.free = make([]request, size), slices.Repeat([]int32{none}, size), none
+	copy(s.all, old)
+	for i := int32(size) - 1; i >= 0; i-- {
+		switch r := &s.all[i]; {
+		case r.linked:
+			s.link(i)
+		case !r.used:
+			r.next, s.free = s.free, i
 		}
 	}
-
-	for i := old; i < size; i++ {
-		// The last entry points past the array, but acquire grows the array before it follows that index.
-		s.all[i].next = int32(i) + 1
-	}
-	s.free = int32(old)
 }

@@ -17,9 +17,16 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 	if c.closed {
 		return context.Canceled // No client is left to read this error.
 	}
+	bytes := api.WatchBytes + int(c.requests.all[i].kept)
 	if err := c.addStreamLocked(i); err != nil {
 		return err
 	}
+	if err := c.srv.limits.ReserveWatch(&c.memory, bytes); err != nil {
+		c.removeStreamLocked(i)
+		return err
+	}
+	c.requests.setKept(i, 0)
+	c.requests.all[i].reserved = int32(bytes) // until the goroutine has ended, also after a CANCEL
 
 	ctx, stop := context.WithCancel(c.ctx)
 	c.requests.all[i].stop = stop
@@ -42,8 +49,7 @@ func (c *conn) startStream(i int32, serve func(ctx context.Context) error) error
 // addStreamLocked counts a request among the streams, until it ends or removeStreamLocked is
 // called. api.Limits decides whether there may be another one. Only the reader may call it.
 func (c *conn) addStreamLocked(i int32) error {
-	isTool := c.live == &c.srv.private || c.savesTree.Load() && c.who.User().IsAdmin()
-	client := api.Watcher{OfConn: c.streams, IsVital: isTool || c.call.Verb == proto.Request_CHECKIN}
+	client := api.Watcher{OfConn: c.streams, IsVital: c.isTool() || c.call.Verb == proto.Request_CHECKIN}
 	if err := c.srv.limits.AdmitWatch(client); err != nil {
 		return err
 	}

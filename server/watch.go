@@ -40,7 +40,7 @@ func (c *conn) serveWait(i int32) error {
 		return err
 	}
 	if c.call.Place > 0 {
-		if g, err := store.CompileGlob(string(c.call.Path)); err == nil && g.String() == g.Dir()+"/*" {
+		if g, err := c.compileGlob(i); err == nil && g.String() == g.Dir()+"/*" {
 			return c.serveTurn(i, g, c.call.Place)
 		}
 	}
@@ -90,7 +90,7 @@ type watchStream struct {
 // only after the store has applied that revision. So the stream is complete as soon as the watch has no
 // more changes.
 func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.Context) error) error {
-	g, err := store.CompileGlob(string(c.call.Path))
+	g, err := c.compileGlob(i)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 			if err := w.open(g, from, who); err != nil {
 				return err
 			}
-			defer w.watch.Close()
+			defer w.closeWatch()
 			return serve(w, ctx)
 		})
 	}
@@ -123,7 +123,7 @@ func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.
 	isOfAll := c.call.Verb == proto.Request_WATCH && g.String() == "/**"
 	followsNodes := c.call.Verb == proto.Request_WATCH && g.String() == addrGlob
 	err = c.startStream(i, func(ctx context.Context) error {
-		defer w.watch.Close()
+		defer w.closeWatch()
 		if followsNodes {
 			w.turn = &moveTurn{conn: c, isDue: make(chan struct{}, 1)}
 			c.srv.limits.HandOver.AddNodeWatch(w.turn)
@@ -164,6 +164,12 @@ func (w *watchStream) open(g store.Glob, from int64, who *rights.Login) (err err
 	return err
 }
 
+// closeWatch ends the watch, whose last changes may be unsent.
+func (w *watchStream) closeWatch() {
+	w.watch.Close()
+	w.Keep(store.Kept{})
+}
+
 // sendEvents answers a WATCH with every change, in order, until the watch ends, is cancelled, or
 // falls behind the history.
 func (w *watchStream) sendEvents(ctx context.Context) error {
@@ -202,6 +208,17 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	}
 	return w.awaitShown(ctx, ev.Path, ev.Seqn)
 }
+
+// AwaitRoom implements visible.Receiver.
+func (w *watchStream) AwaitRoom() error {
+	if w.blocked.Load() > 0 && w.pc.Await() != nil {
+		return context.Canceled
+	}
+	return nil
+}
+
+// Keep implements visible.Receiver.
+func (w *watchStream) Keep(k store.Kept) { w.memory.Keep(w, k) }
 
 // Flush implements visible.Receiver.
 func (w *watchStream) Flush() error {

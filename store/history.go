@@ -30,6 +30,8 @@ type history struct {
 	last   int64 // the seqn of the newest change; floor if none is kept
 	events int   // the number of kept entries that change a file rather than a directory
 	bytes  int64 // the sum of the kept entries' costs
+
+	dropped int64 // the sum of the dropped entries' costs: see Kept
 }
 
 // emptyHistory returns a history without changes that begins after revision rev. The number of its first
@@ -122,6 +124,7 @@ func (h *history) dropOldest() {
 	for more := true; more; h.first++ {
 		s := h.entry(h.first)
 		h.bytes -= int64(s.cost)
+		h.dropped += int64(s.cost)
 		if s.event {
 			h.events--
 		}

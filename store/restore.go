@@ -77,6 +77,8 @@ func (s *Store) Replace(next *Store) error {
 			ErrBadSnapshot, st.applied, old.applied)
 	}
 	s.ids = next.ids
+	st = new(*st)
+	st.hist.dropped = old.hist.dropped + old.size() // older views now keep their whole tree alone
 	s.now.Store(st)
 	s.watchers.endBefore(st.rev, st.hist.first)
 	s.watchers.offered.Store(st.applied)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/store"
 )
 
 // This file admits requests under the node's limits. A request's place, an api.Request, records how much
@@ -14,7 +15,7 @@ import (
 func (rq *request) newPlace() *api.Request {
 	place := &api.Request{Host: rq.remoteHost()}
 	if c := connOf(rq.r); c != nil {
-		place.Conn = c
+		place.Conn, place.Holder = c, &c.memory
 	}
 	return place
 }
@@ -34,6 +35,7 @@ func isMonitoring(r *http.Request) bool {
 // admit counts a request against the node's limits, and returns an error if the node is full. Monitoring
 // requests are always admitted.
 func (rq *request) admit() error {
+	rq.limits.Ledger.Assign(rq.place.Holder, api.OwnerOf(rq.who.Name(), rq.place.Host))
 	if isMonitoring(rq.r) {
 		rq.limits.BeginMonitoring(rq.place)
 		return nil
@@ -45,13 +47,18 @@ func (rq *request) admit() error {
 // returns an error if the node is full. Call it only when the request has to wait, so that a full node
 // still answers the requests that need no wait.
 func (rq *request) reserveWait() error {
-	err := rq.limits.BeginWait(rq.place)
+	rq.keep(store.Kept{}) // a request waits without a view
+	err := rq.limits.BeginWait(rq.place, rq.globBytes)
 	if err == nil && !rq.waits {
 		rq.waits = true
 		connOf(rq.r).meter().Watches.Add(1)
 	}
 	return rq.noteRefusal(err)
 }
+
+// keep records the state of the store that the request keeps in memory, until the next call. Copies of rq
+// count as the same request.
+func (rq *request) keep(k store.Kept) { connOf(rq.r).holder().Keep(rq.r, k) }
 
 // uncountWatch removes the request from its client's count of watches, if reserveWait has added it.
 func (rq *request) uncountWatch() {

@@ -50,6 +50,7 @@ type conn struct {
 	set     *connSet
 	nc      net.Conn
 	counted load.Meter // the load that this connection causes
+	memory  api.Holder // what the connection makes the node keep, for the user of its latest request
 
 	balanced      balance.Client // the connection's entry in the balancer of clients
 	joinsBalancer sync.Once
@@ -66,6 +67,14 @@ type conn struct {
 	// memory.
 	source    atomic.Pointer[byte]
 	partBegan atomic.Int64 // when the write of the answer's current chunk began, in nanoseconds since connSet.began
+}
+
+// holder returns the record of the connection's memory, or nil if c is nil.
+func (c *conn) holder() *api.Holder {
+	if c == nil {
+		return nil
+	}
+	return &c.memory
 }
 
 // Evict implements api.Pending.
@@ -154,6 +163,7 @@ func (s *connSet) remove(nc net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.limits.RemovePending(api.HTTP, s.all[nc])
+	s.limits.Ledger.Close(s.all[nc].holder())
 	s.all[nc].leaveBalancer()
 	s.all[nc].leaveHandOver()
 	if s.load != nil {

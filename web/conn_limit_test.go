@@ -23,9 +23,9 @@ import (
 )
 
 // withLimits returns the configuration for a node with few places for HTTP alone.
-func withLimits(w *writer, clients, unread int) Config {
+func withLimits(w *writer, clients, memory int) Config {
 	return Config{Store: w.Store, Node: &apitest.Node{Tree: w.Store, Most: api.LimitsConfig{
-		Clients: clients, HostClients: 1 << 20, Watches: 1 << 20, Buffers: unread,
+		Clients: clients, HostClients: 1 << 20, Watches: 1 << 20, Memory: memory, Buffers: memory,
 		Requests: 4, Waits: 1, Spare: 8, Pages: 1,
 	}}}
 }
@@ -163,7 +163,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		for _, size := range []int{200, 400, 900} {
 			w.set(fmt.Sprint("/", size), strings.Repeat("x", size<<10))
 		}
-		s, l := serveOnPipes(t, withLimits(w, 9, 1200<<10))
+		s, l := serveOnPipes(t, withLimits(w, 9, 2900<<10))
 		ask := func(size int) net.Conn {
 			c := l.dial()
 			t.Cleanup(func() { c.Close() })
@@ -187,6 +187,50 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 		assert.Equal(t, io.EOF, err)
 		_, err = small.Read(make([]byte, 1))
 		assert.Equal(t, nil, err)
+	})
+}
+
+// Watches and long polls are refused by their memory, which is free again when they end.
+func TestWatchesFitTheMemory(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	s, url := start(t, withLimits(w, 99, 5*api.HTTPBytes))
+	var open []*http.Response
+	for range 4 {
+		open = append(open, get(t, url+"/v1/watch"))
+		assert.Equal(t, 200, open[len(open)-1].StatusCode)
+	}
+	for _, path := range []string{"/v1/watch", "/v1/files/a?newer=0&wait=5"} {
+		refused := get(t, url+path)
+		text, _ := io.ReadAll(refused.Body)
+		assert.T(t, refused.StatusCode == 503 && strings.Contains(string(text), "memory"), string(text))
+	}
+	assert.Equal(t, 404, get(t, url+"/v1/files/a").StatusCode)
+
+	for _, answer := range open {
+		answer.Body.Close()
+	}
+	poll.Until(t, "all is free", func() bool { return s.limits.Ledger.Used() == 0 })
+}
+
+// A long poll keeps no old tree in memory.
+func TestLongPollKeepsNoTree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, polls = 1_000_000, 10
+		w := newWriter(t, store.Config{History: 1})
+		_, l := serveOnPipes(t, configOf(w.Store))
+		before := usedMemory()
+		for range polls {
+			for range 40 { // more than a chunk of the history
+				w.set("/small", "")
+			}
+			w.set("/big", strings.Repeat("x", size))
+			c := l.dial()
+			t.Cleanup(func() { c.Close() })
+			io.WriteString(c, "GET /v1/files/a?newer=0&wait=50 HTTP/1.0\r\nHost: localhost\r\n\r\n")
+			synctest.Wait()
+		}
+		grown := usedMemory() - before
+		assert.T(t, grown < polls*size/2, grown)
 	})
 }
 

@@ -42,6 +42,8 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "clients_max", "Limit on client connections (-max-clients).", st.MaxClients)
 	gauge(to, "client_watches", "Watches of clients, and their other requests that can wait without limit.", st.Streams)
 	gauge(to, "client_watches_max", "Limit on the watches of clients (-max-watches).", st.MaxStreams)
+	gauge(to, "client_memory_bytes", "Memory of clients' connections, watches and open requests.", s.limits.Ledger.Used())
+	gauge(to, "client_memory_max_bytes", "Limit on the memory of clients.", s.limits.Most().Memory)
 	counter(to, "clients_refused_total",
 		"Clients, watches and requests that the node has refused because it was full, over TCP and HTTP.", st.Refused)
 	gauge(to, "sessions", "Sessions in the cluster.", st.Sessions)

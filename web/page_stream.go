@@ -24,6 +24,8 @@ func (rq *request) serveEvents() error {
 	}
 	return rq.serveStream(func(ctx context.Context, out frames) error {
 		st := stream{store: rq.cfg.Store, server: rq.epoch, who: rq.who, user: rq.who.User(), out: out}
+		st.memory = rq.place.Holder
+		defer st.memory.Keep(&st, store.Kept{})
 		now := rq.cfg.Store.View()
 		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name(),
 			readNode(now, rq.cfg.ID).Addr, rq.who.Name() != "" && !st.user.IsAdmin()}
@@ -89,6 +91,7 @@ type stream struct {
 	who    *rights.Login
 	user   *rights.User // the permissions that filtered the tree which the browser has
 	out    frames
+	memory *api.Holder
 }
 
 // epoch returns the token for the stream's event ids. It differs between servers and between sets of
@@ -130,6 +133,7 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 		return 0, rights.ErrDenied
 	}
 
+	st.memory.Keep(st, st.store.KeptByView(all))
 	st.out.addEvent("reset", "", 0)
 	v, sent := visible.New(ctx, all, st.user), 0
 	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
@@ -151,6 +155,7 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 // endFiles tells the page that the files so far make up the tree at a revision. Then it pauses, for a
 // time that grows with the number of files sent.
 func (st *stream) endFiles(ctx context.Context, rev int64, sent int) error {
+	st.memory.Keep(st, store.Kept{})
 	if err := st.out.sendRev(rev, st.epoch()); err != nil {
 		return err
 	}
@@ -176,6 +181,7 @@ func (st *stream) sendChanges(ctx context.Context, from int64) error {
 			break
 		}
 		if sent := len(b.changes); sent > 0 {
+			st.memory.Keep(st, w.KeptBy(b.changes))
 			st.out.addChanges(b.changes)
 			b.reset()
 			err = st.endFiles(ctx, b.rev, sent)

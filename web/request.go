@@ -26,6 +26,8 @@ type request struct {
 	write api.Write // what the client has sent with its write, except for the steps
 	waits bool      // the request counts among its client's watches
 
+	globBytes int // the memory of the globs that the request watches
+
 	hasBegun bool // hasLeft has sent the beginning of the answer
 
 	// For the audit log.
@@ -49,6 +51,7 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 			rq.who, rq.place = admitted.who, admitted.place
 		}
 		defer rq.uncountWatch()
+		defer rq.keep(store.Kept{})
 		if err := serve(rq); err != nil && !rq.hasBegun {
 			rq.auditError(err)
 			refuseRequest(w, r, err)
@@ -112,8 +115,12 @@ func (rq *request) sendFound(v visible.View, answer any) error {
 	return rq.send(answer)
 }
 
-// visible returns a view as the sender sees it, by the present rules.
-func (rq *request) visible(v store.View) visible.View { return visible.New(rq.ctx, v, rq.who.User()) }
+// visible returns a view as the sender sees it, by the present rules. The sender's account pays for the
+// view until the request ends, waits, or takes another one.
+func (rq *request) visible(v store.View) visible.View {
+	rq.keep(rq.cfg.Store.KeptByView(v))
+	return visible.New(rq.ctx, v, rq.who.User())
+}
 
 // searched is like visible, for an endpoint that searches many files, and answers with sendFound. The
 // searches end soon after the client has left.

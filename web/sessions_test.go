@@ -280,7 +280,7 @@ func TestNoRoomToWaitForLock(t *testing.T) {
 	w.set(ctl.Sessions+"/s", "")
 	w.Most = apitest.FewStreams(1)
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
-	assert.Equal(t, nil, s.limits.BeginWait(new(api.Request)))
+	assert.Equal(t, nil, s.limits.BeginWait(new(api.Request), 0))
 	rev := w.set("/l/first", "")
 	for _, method := range []string{"POST", "GET"} {
 		query := map[string]string{"POST": "?session=s&wait=9", "GET": fmt.Sprint("?wait=9&token=", rev)}[method]

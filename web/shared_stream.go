@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/balance"
 	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
@@ -24,6 +25,7 @@ type sharedStream struct {
 	*Server
 	who     *rights.Login
 	meter   *load.Meter
+	memory  *api.Holder
 	client  *balance.Client
 	period  time.Duration // the time between two heartbeats
 	watches []*sharedWatch
@@ -225,10 +227,11 @@ func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
 func (w *sharedWatch) follow(ctx context.Context) error {
 	st := w.stream
 	if w.index > 0 { // The first watch uses the request's own share of the limit on watches.
-		if err := st.limits.AdmitSharedWatch(); err != nil {
+		if err := st.limits.AdmitSharedWatch(st.memory); err != nil {
 			return err
 		}
 		defer st.limits.ReleaseWatch()
+		defer st.memory.Release(api.WatchBytes)
 		st.meter.Watches.Add(1)
 		defer st.meter.Watches.Add(-1)
 	}
@@ -241,6 +244,7 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 		return err
 	}
 	defer release()
+	defer w.Keep(store.Kept{})
 
 	st.mu.Lock()
 	w.changes = changes
@@ -327,6 +331,16 @@ func (w *sharedWatch) AwaitShown(ctx context.Context, ev *store.Event) error {
 	}
 	return nil
 }
+
+// AwaitRoom implements visible.Receiver. It waits for the write of another watch, and returns its error.
+func (w *sharedWatch) AwaitRoom() error {
+	w.stream.mu.Lock()
+	defer w.stream.mu.Unlock()
+	return w.stream.out.err
+}
+
+// Keep implements visible.Receiver.
+func (w *sharedWatch) Keep(k store.Kept) { w.stream.memory.Keep(w, k) }
 
 // Flush implements visible.Receiver.
 func (w *sharedWatch) Flush() error {

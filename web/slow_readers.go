@@ -1,18 +1,14 @@
 package web
 
 import (
-	"cmp"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
 )
 
-// An answer stays in memory until its client has read it. If the answers of all clients, over TCP
-// and HTTP, exceed their limit, the slow readers are disconnected, the one with the most bytes
-// first. A reader is slow if it takes more than memoryCheck for chunk bytes, as over TCP. A large
-// change is in memory once, so the watches that send it share its bytes.
+// An answer stays in memory until its client has read it. api.Ledger decides which readers are
+// disconnected when the memory is short. A reader is slow if it takes more than memoryCheck for chunk
+// bytes, as over TCP. A large change is in memory once, so the watches that send it share its bytes.
 
 // memoryCheck is the time between two checks of the memory that unread answers take. It is short,
 // because that memory can fill up in seconds.
@@ -40,36 +36,29 @@ func (c *conn) writeCounted(p []byte, write func([]byte) (int, error)) (written 
 	return written, err
 }
 
-// endSlowReaders disconnects slow readers, the largest first, until the unread answers are within their
-// limit. It counts these connections in ended.
-func (s *connSet) endSlowReaders(ended *atomic.Int64) {
-	type reader struct {
-		*conn
-		source *byte
-		bytes  int
-	}
-	var readers, slow []reader
-	sharers := make(map[*byte]int)
-	for _, c := range s.list(func(c *conn) bool { return c.unread.Load() > 0 }) {
-		r := reader{c, c.source.Load(), int(c.unread.Load())}
-		readers = append(readers, r)
-		sharers[r.source]++
+// reportReaders passes the connections with unread answers, or with a state of the store, to api.Ledger.
+func (s *Server) reportReaders() {
+	conns := s.conns.list(func(c *conn) bool { return c.unread.Load() > 0 || c.memory.Keeps() })
+	sources, sharers := make([]*byte, len(conns)), make(map[*byte]int)
+	for i, c := range conns {
+		sources[i] = c.source.Load()
+		sharers[sources[i]]++
 	}
 
-	all, now := 0, time.Since(s.began)
-	for _, r := range readers {
-		r.bytes /= sharers[r.source]
-		all += r.bytes
-		if now-time.Duration(r.partBegan.Load()) >= memoryCheck {
-			slow = append(slow, r)
-		}
+	var readers []api.Backlog
+	now := time.Since(s.conns.began)
+	for i, c := range conns {
+		unread := int(c.unread.Load())
+		readers = append(readers, api.Backlog{
+			Holder: &c.memory,
+			Unread: unread / sharers[sources[i]],
+			IsSlow: unread > 0 && now-time.Duration(c.partBegan.Load()) >= memoryCheck,
+			Disconnect: func(why error) {
+				s.cfg.Counts.Ended.Unread.Add(1)
+				s.cfg.Warn("connection ended", "client", c.nc.RemoteAddr(), "by", "HTTP", "err", why)
+				c.cut()
+			},
+		})
 	}
-
-	slices.SortFunc(slow, func(a, b reader) int { return cmp.Compare(b.bytes, a.bytes) })
-	for room := s.limits.UnreadRoom(api.HTTP, all); all > room && len(slow) > 0; slow = slow[1:] {
-		all -= slow[0].bytes
-		ended.Add(1)
-		slow[0].cut()
-	}
-	s.limits.UnreadRoom(api.HTTP, all)
+	s.limits.Ledger.Relieve(api.HTTP, readers, s.cfg.Store)
 }

@@ -183,11 +183,15 @@ func (rq *request) awaitVisible(path, glob string, most time.Duration, done func
 // until done returns true or the timeout (most) expires. It returns the last view, in the durable mode
 // only once the matching files are durable.
 func (rq *request) awaitFiles(glob string, most time.Duration, done func(store.View) bool) (store.View, error) {
-	until, v := time.Now().Add(most), rq.cfg.Store.View()
-	for !done(v) && rq.awaitChange(v, until, glob) {
-		v = rq.cfg.Store.View()
+	until := time.Now().Add(most)
+	for isOver := false; ; {
+		// No view may be in use during the wait, because it would keep an old tree in memory.
+		v := rq.cfg.Store.View()
+		if done(v) || isOver {
+			return v, rq.endWait(glob, v)
+		}
+		isOver = !rq.awaitChange(v.Applied(), until, glob)
 	}
-	return v, rq.endWait(glob, v)
 }
 
 // waitContext returns a context that ends at a time, or with the request or the server.
@@ -197,9 +201,9 @@ func (rq *request) waitContext(until time.Time) (context.Context, context.Cancel
 	return ctx, func() { detach(); stop() }
 }
 
-// awaitChange waits until a file that matches glob has changed since v. It returns false if the deadline
-// (until) passes first, or if the request or the server ends.
-func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool {
+// awaitChange waits until a file that matches glob has changed after rev. It returns false if the
+// deadline (until) passes first, or if the request or the server ends.
+func (rq *request) awaitChange(rev int64, until time.Time, glob string) bool {
 	ctx, stop := rq.waitContext(until)
 	defer stop()
 
@@ -207,9 +211,9 @@ func (rq *request) awaitChange(v store.View, until time.Time, glob string) bool 
 	if err != nil {
 		return false
 	}
-	w, err := rq.cfg.Store.Watch(g, v.Applied()+1)
+	w, err := rq.cfg.Store.Watch(g, rev+1)
 	if err != nil {
-		return ctx.Err() == nil // The history no longer reaches back to v, so the caller must look again.
+		return ctx.Err() == nil // The history no longer reaches back to rev, so the caller must look again.
 	}
 	defer w.Close()
 

@@ -42,6 +42,7 @@ func (rq *request) serveWatch() error {
 	if err != nil {
 		return err
 	}
+	rq.globBytes = spec.glob.Size()
 	changes, release, err := rq.openWatch(rq.ctx, rq.who, spec)
 	if err != nil {
 		return err
@@ -55,7 +56,7 @@ func (rq *request) serveWatch() error {
 		release()
 		return rq.acceptWatch(check)
 	}
-	w := &watchStream{Server: rq.Server, changes: changes, sent: spec.after, period: period}
+	w := &watchStream{Server: rq.Server, memory: rq.place.Holder, changes: changes, sent: spec.after, period: period}
 	w.client = rq.balanced()
 	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !spec.glob.MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
@@ -179,6 +180,7 @@ type watchStream struct {
 	sent    watchPosition    // position after the last change that the client has
 	out     frames
 	client  *balance.Client
+	memory  *api.Holder
 
 	period time.Duration // the time between two heartbeats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
@@ -225,6 +227,7 @@ const takeMax = 64
 func (w *watchStream) run(ctx context.Context, out frames) error {
 	w.out, w.beat = out, time.NewTimer(w.period)
 	defer w.beat.Stop()
+	defer w.Keep(store.Kept{})
 	w.limits.HandOver.Add(w)
 	defer w.limits.HandOver.Remove(w)
 	for {
@@ -294,6 +297,12 @@ func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
 	}
 	return nil
 }
+
+// AwaitRoom implements visible.Receiver. The stream's only watch does its writes itself, so it has room.
+func (w *watchStream) AwaitRoom() error { return nil }
+
+// Keep implements visible.Receiver.
+func (w *watchStream) Keep(k store.Kept) { w.memory.Keep(w, k) }
 
 // Flush implements visible.Receiver.
 func (w *watchStream) Flush() error { return w.out.flush() }

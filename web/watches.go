@@ -34,12 +34,13 @@ func (rq *request) serveWatches() error {
 	}
 
 	st := &sharedStream{
-		client: rq.balanced(),
+		client: rq.balanced(), memory: rq.place.Holder,
 		Server: rq.Server, who: rq.who, meter: connOf(rq.r).meter(),
 		period: period, wake: make(chan struct{}, 1),
 	}
 	for i, spec := range specs {
 		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})
+		rq.globBytes += spec.glob.Size()
 	}
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(st.period.Milliseconds(), 10))
 	return rq.serveDetached(st.run, func() {})

@@ -186,7 +186,7 @@ func (s *Server) limitMemory(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait.UntilTick(time.Now(), memoryCheck)):
-			s.conns.endSlowReaders(&s.cfg.Counts.Ended.Unread)
+			s.reportReaders()
 		case <-age:
 			s.encoded.age()
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/journaling/child"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/sys/heap"
+	"github.com/ha/doozer/internal/sys/memlimit"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/peer"
@@ -63,8 +64,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	}
 
 	cfg := &begun.cfg
-	opt.reportMemory(cfg, os.DirFS("/"))
-	limits, etcdHeap := opt.reserveForEtcd(opt.shareMemory(memoryLimits(os.DirFS("/"))))
+	memory := memlimit.NewReader(os.DirFS("/"))
+	opt.reportMemory(cfg, memory)
+	limits, etcdHeap := opt.reserveForEtcd(opt.shareMemory(memory.Read()))
 	room, journalHeap := opt.fitMemory(cfg, limits)
 	life, end := context.WithCancelCause(ctx)
 	defer end(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/sys/memlimit"
 )
 
 func TestWrongEtcdSettings(t *testing.T) {
@@ -84,7 +85,7 @@ func TestMissingEtcdProgram(t *testing.T) {
 // The node, its journal and doozer-etcd fit into a limit together.
 func TestEtcdMemoryCounts(t *testing.T) {
 	for _, size := range []int64{256 << 20, 1 << 30, 4 << 30} {
-		limits := []memoryLimit{{Bytes: size, Shared: true}}
+		limits := []memlimit.Limit{{Bytes: size, Shared: true}}
 		same, heap := new(options).reserveForEtcd(limits)
 		assert.Equal(t, limits, same)
 		assert.Equal(t, int64(noHeapLimit), heap)

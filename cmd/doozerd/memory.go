@@ -7,6 +7,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ha/doozer/consensus"
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/sys/memlimit"
 	"github.com/ha/doozer/peer"
 )
 
@@ -27,14 +29,15 @@ const idleMemory = 64 << 20
 
 // room is how a node divides its memory.
 type room struct {
-	limit memoryLimit
+	limit memlimit.Limit
 	heap  int64 // Go's soft memory limit, near which it collects garbage more often
 	// fits is the size of the largest tree that the memory limit allows. Unlike the field tree, it is not
 	// capped at maxTree.
 	fits    int64
 	tree    int64 // the default of -max-bytes
 	history int64 // the default of -histbytes
-	buffers int64 // the memory for connections' buffers: api.LimitsConfig.Buffers
+	buffers int64 // the memory for incomplete requests: api.LimitsConfig.Buffers
+	clients int64 // the memory that clients may make the node keep: api.LimitsConfig.Memory
 	log     int64 // the memory for the consensus log: peer.Config.LogBytes
 	journal int64 // the heap of doozer-backup, if it shares the memory
 }
@@ -44,7 +47,10 @@ type room struct {
 // trees; a file takes a tenth more memory than it counts towards -max-bytes. An eighth is left for
 // garbage, and for memory outside of the heap. If other programs share the memory, one of them may be
 // doozer-backup, with a third tree.
-func divideMemory(l memoryLimit) room {
+//
+// Clients get half of the connections' part, and the room of the second tree: a snapshot is rare and
+// short, and the largest thing that a client can keep is such an old tree.
+func divideMemory(l memlimit.Limit) room {
 	r := room{
 		limit:   l,
 		heap:    l.Bytes / 8 * 7,
@@ -59,11 +65,11 @@ func divideMemory(l memoryLimit) room {
 	}
 
 	r.fits = min(max(free, l.Bytes/8)/trees, math.MaxInt64/10) * 10 / 11
-	r.tree = min(maxTree, r.fits)
+	r.tree, r.clients = min(maxTree, r.fits), r.buffers+r.fits+r.fits/10
 	// doozer-backup needs room for the largest tree that fits without sharing, because the tree may date
 	// from a time when the node had all of the memory.
 	if l.Shared {
-		r.journal = divideMemory(memoryLimit{Bytes: l.Bytes}).tree + idleMemory
+		r.journal = divideMemory(memlimit.Limit{Bytes: l.Bytes}).tree + idleMemory
 		r.heap -= r.journal
 	}
 	return r
@@ -72,11 +78,12 @@ func divideMemory(l memoryLimit) room {
 // smallestRoom calls divideMemory for each of the limits, and returns the smallest budget found for the
 // tree, the heap, the history and so on. The result's field limit is the limit that allows the smallest
 // tree.
-func smallestRoom(limits []memoryLimit) room {
+func smallestRoom(limits []memlimit.Limit) room {
 	least := room{
 		tree:    maxTree,
 		history: maxHistory,
 		buffers: maxBuffers,
+		clients: math.MaxInt,
 		log:     maxLog,
 		heap:    math.MaxInt64,
 		journal: maxTree + idleMemory,
@@ -89,6 +96,7 @@ func smallestRoom(limits []memoryLimit) room {
 		}
 		least.heap, least.history = min(least.heap, r.heap), min(least.history, r.history)
 		least.buffers, least.log = min(least.buffers, r.buffers), min(least.log, r.log)
+		least.clients = min(least.clients, r.clients)
 		if l.Shared {
 			least.journal = min(least.journal, r.journal)
 		}
@@ -98,7 +106,7 @@ func smallestRoom(limits []memoryLimit) room {
 
 // shareMemory marks the limits as shared if this program starts doozer-backup, which runs under the same
 // limits.
-func (opt *options) shareMemory(limits []memoryLimit) []memoryLimit {
+func (opt *options) shareMemory(limits []memlimit.Limit) []memlimit.Limit {
 	for i := range limits {
 		limits[i].Shared = limits[i].Shared || opt.peer.Recover != "" && opt.socket == ""
 	}
@@ -114,7 +122,7 @@ const noHeapLimit = math.MaxInt64
 
 // reserveForEtcd subtracts a share for doozer-etcd from each memory limit, if -etcd is set. The result
 // heap, doozer-etcd's heap limit, is the smallest of these shares.
-func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, heap int64) {
+func (opt *options) reserveForEtcd(limits []memlimit.Limit) (left []memlimit.Limit, heap int64) {
 	heap = noHeapLimit
 	if opt.etcd.addr == "" {
 		return limits, heap
@@ -122,18 +130,21 @@ func (opt *options) reserveForEtcd(limits []memoryLimit) (left []memoryLimit, he
 	for _, l := range limits {
 		own := min(etcdIdle+l.Bytes/8, l.Bytes/2)
 		heap = min(heap, own)
-		left = append(left, memoryLimit{l.Bytes - own, l.Source + ", less the part of doozer-etcd", l.Shared})
+		l.Bytes, l.Source = l.Bytes-own, l.Source+", less the part of doozer-etcd"
+		left = append(left, l)
 	}
 	return left, heap
 }
 
 // limitOfHeap returns the memory limit for which divideMemory chooses a heap of the given size.
-func limitOfHeap(bytes int64) memoryLimit { return memoryLimit{Bytes: bytes / 7 * 8, Source: goLimit} }
+func limitOfHeap(bytes int64) memlimit.Limit {
+	return memlimit.Limit{Bytes: bytes / 7 * 8, Source: goLimit}
+}
 
 // fitMemory derives the limits that were not given from the memory that this process may use. chosen has
 // log attributes: the tree's size limit, and the memory limit behind it. journalHeap limits the heap of
 // the doozer-backup that this program starts.
-func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []any, journalHeap int64) {
+func (opt *options) fitMemory(cfg *peer.Config, limits []memlimit.Limit) (chosen []any, journalHeap int64) {
 	soft := debug.SetMemoryLimit(-1)
 	if soft < math.MaxInt64 {
 		limits = append(limits, limitOfHeap(soft))
@@ -142,6 +153,11 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 	r := smallestRoom(limits)
 	debug.SetMemoryLimit(min(soft, r.heap))
 	cfg.Limits.Buffers, cfg.LogBytes = int(r.buffers), r.log
+	// A node takes more of a large machine only if it is meant to be large.
+	cfg.Limits.Memory = int(r.clients)
+	if cfg.Limits.Clients == 0 && cfg.Limits.Watches == 0 && !opt.given["max-bytes"] {
+		cfg.Limits.Memory = min(cfg.Limits.Memory, api.DefaultMemory)
+	}
 	if !opt.given["histbytes"] {
 		cfg.HistoryBytes = r.history
 	}
@@ -162,5 +178,6 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memoryLimit) (chosen []
 		"memory", humanize.Bytes(uint64(r.limit.Bytes)),
 		"by", r.limit.Source,
 		"note", "the data may grow to max_bytes, and memory is what is available, not what is in use",
+		"for_clients", humanize.Bytes(uint64(cfg.Limits.Memory)),
 	}, r.journal
 }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"cmp"
-	"io/fs"
 	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/internal/sys/memlimit"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 )
@@ -22,23 +22,21 @@ const memoryStep = 256 << 20
 const limitsMaxAge = time.Second
 
 // reportMemory makes the node's status compare the tree with the system's memory limits, whatever
-// -max-bytes says. root is the file system with /proc and the cgroups. It has to run before fitMemory,
-// which replaces Go's own limit.
-func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
-	// The limits of the process are read once: what "ulimit" leaves falls as the heap grows.
-	fixed := processLimits(root)
+// -max-bytes says. It has to run before fitMemory, which replaces Go's own limit.
+func (opt *options) reportMemory(cfg *peer.Config, system memlimit.Reader) {
+	var own []memlimit.Limit
 	if goBytes := debug.SetMemoryLimit(-1); goBytes < noHeapLimit {
-		fixed = append(fixed, memoryLimit{Bytes: goBytes, Source: goLimit})
+		own = append(own, memlimit.Limit{Bytes: goBytes, Source: goLimit})
 	}
-	first, isKnown := opt.tightestLimit(root, fixed)
+	first, isKnown := opt.tightestLimit(append(system.Read(), own...))
 	if !isKnown {
 		return
 	}
 
 	fits := opt.largestTree(first)
 	cfg.TreeRoom = fits
-	present := atMostEvery(limitsMaxAge, func() memoryLimit {
-		limit, _ := opt.tightestLimit(root, fixed)
+	present := atMostEvery(limitsMaxAge, func() memlimit.Limit {
+		limit, _ := opt.tightestLimit(append(system.Read(), own...))
 		return cmp.Or(limit, first)
 	})
 	cfg.MemoryShortage = func(treeBytes int64) *proto.MemoryShortage {
@@ -63,11 +61,11 @@ func (opt *options) reportMemory(cfg *peer.Config, root fs.FS) {
 
 // atMostEvery returns a function that calls read, unless its last result is younger than maxAge. Any
 // goroutine may call it.
-func atMostEvery(maxAge time.Duration, read func() memoryLimit) func() memoryLimit {
+func atMostEvery(maxAge time.Duration, read func() memlimit.Limit) func() memlimit.Limit {
 	var mu sync.Mutex
-	var last memoryLimit
+	var last memlimit.Limit
 	var readAt time.Time
-	return func() memoryLimit {
+	return func() memlimit.Limit {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Since(readAt) >= maxAge {
@@ -77,31 +75,29 @@ func atMostEvery(maxAge time.Duration, read func() memoryLimit) func() memoryLim
 	}
 }
 
-// tightestLimit returns the memory limit that allows the smallest tree, among the fixed limits and the
-// present ones of the machine and the cgroups.
-func (opt *options) tightestLimit(root fs.FS, fixed []memoryLimit) (limit memoryLimit, isKnown bool) {
-	limits := opt.shareMemory(slices.Concat(machineLimits(root), fixed, cgroupLimits(root)))
+// tightestLimit returns the memory limit that allows the smallest tree.
+func (opt *options) tightestLimit(limits []memlimit.Limit) (limit memlimit.Limit, isKnown bool) {
 	if len(limits) == 0 {
-		return memoryLimit{}, false
+		return memlimit.Limit{}, false
 	}
-	return slices.MinFunc(limits, func(a, b memoryLimit) int {
+	return slices.MinFunc(opt.shareMemory(limits), func(a, b memlimit.Limit) int {
 		return cmp.Compare(opt.largestTree(a), opt.largestTree(b))
 	}), true
 }
 
 // largestTree returns the size of the largest tree that fits under the memory limit l. l is the limit as
 // configured, before doozer-etcd's share is subtracted.
-func (opt *options) largestTree(l memoryLimit) int64 {
+func (opt *options) largestTree(l memlimit.Limit) int64 {
 	if l.Source == goLimit {
 		return divideMemory(limitOfHeap(l.Bytes)).fits
 	}
-	left, _ := opt.reserveForEtcd([]memoryLimit{l})
+	left, _ := opt.reserveForEtcd([]memlimit.Limit{l})
 	return divideMemory(left[0]).fits
 }
 
 // memoryFor returns how large the memory limit l has to be for a tree of treeBytes, as a multiple of
 // memoryStep.
-func (opt *options) memoryFor(treeBytes int64, l memoryLimit) int64 {
+func (opt *options) memoryFor(treeBytes int64, l memlimit.Limit) int64 {
 	l.Bytes = memoryStep
 	for opt.largestTree(l) < treeBytes {
 		l.Bytes += memoryStep

@@ -10,6 +10,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/memlimit"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto"
 )
@@ -21,7 +22,7 @@ func testMemoryShortage(t *testing.T) {
 	root := fstest.MapFS{}
 	startWith := func(opt *options, memory int64) (cfg peer.Config) {
 		root["proc/meminfo"] = &fstest.MapFile{Data: fmt.Appendf(nil, "MemTotal: %d kB\n", memory>>10)}
-		opt.reportMemory(&cfg, root)
+		opt.reportMemory(&cfg, memlimit.NewReader(root))
 		return cfg
 	}
 
@@ -54,7 +55,7 @@ func TestLoweredMemoryIsNoticed(t *testing.T) {
 		}
 		setMemory(2 << 30)
 		var cfg peer.Config
-		new(options).reportMemory(&cfg, root)
+		new(options).reportMemory(&cfg, memlimit.NewReader(root))
 		assert.T(t, cfg.MemoryShortage(80e6) == nil)
 
 		setMemory(512 << 20)
@@ -65,5 +66,10 @@ func TestLoweredMemoryIsNoticed(t *testing.T) {
 		root["proc/self/statm"] = &fstest.MapFile{Data: []byte("1040000 1 0 0 0 1040000 0\n")}
 		setMemory(2 << 30)
 		assert.T(t, cfg.MemoryShortage(80e6) == nil, "the growth of the heap counts as a lower ulimit")
+
+		root["proc/self/limits"] = &fstest.MapFile{Data: []byte("Max data size 268435456 unlimited bytes\n")}
+		time.Sleep(limitsMaxAge)
+		assert.Equal(t, &proto.MemoryShortage{Source: "ulimit -d", Bytes: 256 << 20, Needed: 512 << 20, Lowered: true},
+			cfg.MemoryShortage(80e6))
 	})
 }

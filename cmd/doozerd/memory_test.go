@@ -7,11 +7,16 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/sys/memlimit"
+	"github.com/ha/doozer/store"
 )
 
 // doc/limits.md has the tree that each amount of memory allows, and a rule that gives enough
@@ -21,7 +26,7 @@ func TestDivide(t *testing.T) {
 	text, err := os.ReadFile(path)
 	assert.Equal(t, nil, err)
 	trees := func(bytes int64) (shared, own int64) {
-		return divideMemory(memoryLimit{Bytes: bytes, Shared: true}).tree, divideMemory(memoryLimit{Bytes: bytes}).tree
+		return divideMemory(memlimit.Limit{Bytes: bytes, Shared: true}).tree, divideMemory(memlimit.Limit{Bytes: bytes}).tree
 	}
 	size := func(bytes int64) string {
 		return strings.Replace(fmt.Sprintf("%d MB", bytes/1e6), "1000 MB", "1 GB", 1)
@@ -31,7 +36,10 @@ func TestDivide(t *testing.T) {
 		"512 MiB": 512, "1 GiB": 1024, "2 GiB": 2048, "4 GiB": 4096, "5 GiB": 5120,
 	} {
 		shared, own := trees(mebibytes << 20)
-		row := fmt.Sprintf("\n| %s | %s | %s |\n", name, size(shared), size(own))
+		clients := func(shared bool) string {
+			return size(divideMemory(memlimit.Limit{Bytes: mebibytes << 20, Shared: shared}).clients)
+		}
+		row := fmt.Sprintf("\n| %s | %s | %s | %s | %s |\n", name, size(shared), size(own), clients(true), clients(false))
 		assert.T(t, bytes.Contains(text, []byte(row)), path, "lacks", row)
 	}
 
@@ -45,19 +53,52 @@ func TestDivide(t *testing.T) {
 
 	shared, own := trees(32 << 30)
 	assert.Equal(t, []int64{maxTree, maxTree}, []int64{shared, own})
-	assert.T(t, divideMemory(memoryLimit{}).tree == 0)
+	assert.T(t, divideMemory(memlimit.Limit{}).tree == 0)
+}
+
+// doc/limits.md says how many connections and watches fit a node with 1 GiB, in whole thousands.
+func TestClientsThatFit(t *testing.T) {
+	text, err := os.ReadFile("../../doc/limits.md")
+	assert.Equal(t, nil, err)
+	memory, glob := divideMemory(memlimit.Limit{Bytes: 1 << 30, Shared: true}).clients, store.MustCompileGlob("/app/**").Size()
+	for label, reserve := range map[string]func(*api.Limits, *api.Holder) error{
+		"TCP connections":                     func(l *api.Limits, h *api.Holder) error { return l.ReserveClient(h, api.ConnBytes, api.Ordinary) },
+		"Watches over TCP":                    func(l *api.Limits, h *api.Holder) error { return l.ReserveWatch(h, api.WatchBytes+glob) },
+		"HTTP connections that watch or wait": func(l *api.Limits, h *api.Holder) error { return l.ReserveWatch(h, api.HTTPBytes+glob) },
+	} {
+		limits, holder, n := api.NewLimits(api.LimitsConfig{Memory: int(memory)}), new(api.Holder), 0
+		limits.Ledger.Assign(holder, api.Owner{})
+		for reserve(limits, holder) == nil {
+			n++
+		}
+		row := regexp.MustCompile(fmt.Sprintf(`\n\| %s.* \| %d,000 \|\n`, label, n/1000))
+		assert.T(t, row.Match(text), row)
+	}
+}
+
+// On a large machine, clients get more than the default only with a flag that asks for a large node.
+func TestMemoryForClients(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for args, isLarge := range map[string]bool{"": false, "-max-watches 1000000": true, "-max-bytes 10GB": true} {
+		debug.SetMemoryLimit(math.MaxInt64)
+		opt, err := buildOptions(strings.Fields(args))
+		assert.Equal(t, nil, err)
+		cfg := opt.peer
+		opt.fitMemory(&cfg, []memlimit.Limit{{Bytes: 64 << 30}})
+		assert.T(t, cfg.Limits.Memory >= api.DefaultMemory && isLarge == (cfg.Limits.Memory > api.DefaultMemory), args)
+	}
 }
 
 func TestFitMemory(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
-	limits := []memoryLimit{
+	limits := []memlimit.Limit{
 		{Bytes: 8 << 30, Source: "the machine's memory", Shared: true},
 		{Bytes: 512 << 20, Source: "memory.max"},
 	}
 
 	for _, c := range []struct {
 		args          string
-		limits        []memoryLimit
+		limits        []memlimit.Limit
 		tree, history int64
 		heap          int64
 		says          string
@@ -86,7 +127,7 @@ func TestFitMemory(t *testing.T) {
 func TestOldTreeFitsNextToJournal(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	const all = 1 << 30
-	before := divideMemory(memoryLimit{Bytes: all}).tree
+	before := divideMemory(memlimit.Limit{Bytes: all}).tree
 	for args, want := range map[string]int64{
 		"":                 before,
 		"-max-bytes 700MB": 700e6,
@@ -96,7 +137,7 @@ func TestOldTreeFitsNextToJournal(t *testing.T) {
 		opt, err := buildOptions(strings.Fields("-recover /j " + args))
 		assert.Equal(t, nil, err)
 		cfg := opt.peer
-		_, journal := opt.fitMemory(&cfg, opt.shareMemory([]memoryLimit{{Bytes: all}}))
+		_, journal := opt.fitMemory(&cfg, opt.shareMemory([]memlimit.Limit{{Bytes: all}}))
 		assert.Equal(t, want+idleMemory, journal, args)
 		node := debug.SetMemoryLimit(-1)
 		assert.T(t, node > before+cfg.HistoryBytes+idleMemory, node)
@@ -109,6 +150,6 @@ func TestJournalSharesMemory(t *testing.T) {
 	for args, want := range map[string]bool{"": false, "-recover /j": true, "-recover /j -journal-socket /s": false} {
 		opt, err := parseSettings(strings.Fields(args), io.Discard)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, want, opt.shareMemory([]memoryLimit{{Bytes: 1 << 30}})[0].Shared, args)
+		assert.Equal(t, want, opt.shareMemory([]memlimit.Limit{{Bytes: 1 << 30}})[0].Shared, args)
 	}
 }

@@ -8,6 +8,7 @@
 //	what does a node do for its ports?             node.go: Node
 //	how is a write proposed and answered?          write.go: Write
 //	may another client or watch begin?             limits.go: Limits
+//	how much memory may a user's clients take?     limits_memory.go: Ledger
 //	may a watch cross a recovery?                  watch_start.go: Watch
 //	what are an error's code, detail and status?   errors.go: the table problems
 //	which steps begin, renew and use a session?    sessions.go

@@ -87,6 +87,7 @@ var problems = []struct {
 	{ErrNoQuorum, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum, http.StatusServiceUnavailable},
 	{durable.ErrNoState, proto.Response_OTHER, proto.ReasonNoQuorum, proto.DetailNoQuorum,
 		http.StatusServiceUnavailable},
+	{errMemory, proto.Response_OTHER, proto.ReasonNodeFull, errMemory.Error(), http.StatusServiceUnavailable},
 	{ErrFull, proto.Response_OTHER, proto.ReasonNodeFull, proto.DetailNodeFull, http.StatusServiceUnavailable},
 	{errHTTPWatches, proto.Response_OTHER, proto.ReasonNodeFull, errHTTPWatches.Error(), http.StatusServiceUnavailable},
 	{past.ErrBusy, proto.Response_OTHER, "", past.ErrBusy.Error(), http.StatusServiceUnavailable},

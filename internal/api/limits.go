@@ -58,6 +58,8 @@ const (
 	DefaultMaxClients = 50_000
 	DefaultMaxWatches = 200_000
 	DefaultStrangers  = 1024
+	// DefaultMemory has room for the default numbers of clients and watches.
+	DefaultMemory = min(4<<30, math.MaxInt)
 
 	defaultBuffers     = 512 << 20
 	defaultConnWatches = 1024
@@ -69,8 +71,9 @@ type LimitsConfig struct {
 	Clients     int // the limit on all clients: -max-clients
 	HostClients int // the limit on clients per IP address: -max-clients-host
 	Watches     int // the limit on all watches: -max-watches
-	// Buffers limits the bytes of responses that clients have not read yet, and separately those of
-	// incomplete requests longer than 64 KiB. Beyond it, slow clients are disconnected.
+	Memory      int // the bytes that clients may make the node keep: see limits_memory.go
+	// Buffers limits the bytes of incomplete requests longer than 64 KiB. Beyond it, slow clients are
+	// disconnected.
 	Buffers int
 
 	// These limits apply only to TCP.
@@ -95,6 +98,7 @@ func (most LimitsConfig) WithDefaults() LimitsConfig {
 		Clients:     cmp.Or(most.Clients, DefaultMaxClients),
 		HostClients: cmp.Or(most.HostClients, math.MaxInt),
 		Watches:     cmp.Or(most.Watches, DefaultMaxWatches),
+		Memory:      cmp.Or(most.Memory, DefaultMemory),
 		Buffers:     cmp.Or(most.Buffers, defaultBuffers),
 		ConnWatches: cmp.Or(most.ConnWatches, defaultConnWatches),
 		Strangers:   cmp.Or(most.Strangers, DefaultStrangers),
@@ -114,19 +118,8 @@ func (most LimitsConfig) WithDefaults() LimitsConfig {
 // streams.
 //
 // All other connections are pending, and are closed when their slots are needed: see limits_pending.go.
-// limits_http.go has the slots that are only for HTTP.
-//
-// A new limit on watches, such as one for each user, needs these changes:
-//
-//  1. Decide in a method like whyNoWatch, and call it in AdmitWatch, AdmitSharedWatch and BeginWait.
-//     They ignore whyNoWatch for watches with Watcher.IsVital, for the web UI, and for the first
-//     LimitsConfig.Waits requests.
-//  2. Add what it needs to Watcher, Request and ReleaseWatch, whose callers are in server/stream.go,
-//     web/admission.go, web/shared_stream.go and cmd/doozer-etcd/sender.go. The user of a TCP connection
-//     can change, so each watch has to remember for whom it was counted.
-//  3. Add its size to LimitsConfig and WithDefaults, and its flag to cmd/doozerd/flags.go.
-//  4. Name its flag in the advice of internal/health and doc/prometheus/alerts.yml, and run "make
-//     manifests".
+// limits_http.go has the slots that are only for HTTP. A client or a watch needs memory as well as a slot:
+// see limits_memory.go.
 //
 // doozer-etcd serves all watches of a user from one watch of the cluster, so they are not counted here.
 // It has a Limits of its own.
@@ -136,6 +129,7 @@ type Limits struct {
 	HandOver HandOver               // moves the clients to other nodes at shutdown
 	Balancer balance.Balancer       // spreads TCP and HTTP clients over the members
 	Bulk     proto.ReadBufferBudget // the memory for large requests
+	Ledger   Ledger                 // the memory that each user's clients make the node keep
 
 	most LimitsConfig
 
@@ -146,7 +140,6 @@ type Limits struct {
 	held    [places]int
 	hosts   map[netip.Addr]hostUse
 	pending [2]bounded.Set[Pending] // pending connections, indexed by Port
-	unread  [2]int                  // bytes of unread responses, indexed by Port
 
 	refused   int64
 	refusedAt time.Time
@@ -159,7 +152,13 @@ func (u hostUse) clients() int { return u.tcp + u.waiting }
 
 // NewLimits returns the Limits of a node without clients.
 func NewLimits(most LimitsConfig) *Limits {
-	return &Limits{most: most, Bulk: proto.ReadBufferBudget{Most: most.Buffers}, hosts: make(map[netip.Addr]hostUse)}
+	memory := min(int64(cmp.Or(most.Memory, DefaultMemory)), math.MaxInt64/2) // so that no sum overflows
+	return &Limits{
+		Bulk:   proto.ReadBufferBudget{Most: most.Buffers},
+		Ledger: Ledger{most: memory, accounts: make(map[Owner]*account)},
+		most:   most,
+		hosts:  make(map[netip.Addr]hostUse),
+	}
 }
 
 // Most returns the sizes of the limits.
@@ -239,17 +238,6 @@ func (l *Limits) ReleaseWatch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.watches--
-}
-
-// UnreadRoom records how many bytes of responses the clients of a port have not read yet, and returns
-// the port's limit for those bytes. Beyond the limit, the port has to disconnect its slow readers. Each
-// port may always use half of LimitsConfig.Buffers, so the port that has filled the memory makes room,
-// whichever port calls first.
-func (l *Limits) UnreadRoom(port Port, unread int) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.unread[port] = unread
-	return max(l.most.Buffers/2, l.most.Buffers-(l.unread[TCP]+l.unread[HTTP]-unread))
 }
 
 // Usage is the state of a Limits.

@@ -37,7 +37,11 @@ type Request struct {
 	Conn Pending    // nil if another HTTP server owns the connection
 	Host netip.Addr // the client's IP address
 
-	place place
+	// Holder pays for the request while it counts as a client. It may be nil.
+	Holder *Holder
+
+	place    place
+	reserved int // the bytes that Holder has been charged
 }
 
 // BeginRequest gives a slot to an authenticated API request. The error matches ErrFull, and its text has
@@ -51,6 +55,11 @@ func (l *Limits) BeginRequest(r *Request) error {
 	}
 	if why != "" {
 		return l.refuse(ErrFull, why)
+	}
+	if l.held[brief] >= l.most.Requests {
+		if err := l.reserveFor(r, HTTPBytes, clientShare); err != nil {
+			return err
+		}
 	}
 	l.move(r, brief)
 	return nil
@@ -71,8 +80,9 @@ func (l *Limits) BeginMonitoring(r *Request) {
 
 // BeginWait gives a request a slot in which it may wait or send a stream, unless it has such a slot
 // already. A monitoring request gets a slot for the web UI's streams if one is free. After an error,
-// whose text has the cause for the log, the request keeps its previous slot.
-func (l *Limits) BeginWait(r *Request) error {
+// whose text has the cause for the log, the request keeps its previous slot. globs is the memory of the
+// globs that the request watches.
+func (l *Limits) BeginWait(r *Request, globs int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -92,17 +102,23 @@ func (l *Limits) BeginWait(r *Request) error {
 	if why != "" {
 		return l.refuse(errHTTPWatches, why)
 	}
+	if err := l.reserveFor(r, HTTPBytes+globs, watchShare); err != nil {
+		return err
+	}
 	l.move(r, waiting)
 	return nil
 }
 
 // AdmitSharedWatch counts an additional watch in an HTTP stream that already has a slot. After a nil
-// result, the caller must call ReleaseWatch.
-func (l *Limits) AdmitSharedWatch() error {
+// result, the caller must call ReleaseWatch, and release WatchBytes of h.
+func (l *Limits) AdmitSharedWatch(h *Holder) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if why := l.whyNoWatch(); why != "" {
 		return l.refuse(errHTTPWatches, why)
+	}
+	if why := h.reserve(WatchBytes, watchShare, 0); why != "" {
+		return l.refuse(errMemory, why)
 	}
 	l.watches++
 	return nil
@@ -116,10 +132,21 @@ func (l *Limits) EndRequest(r *Request) {
 	if r.place != none {
 		l.move(r, none)
 		l.refillReserve()
+		r.Holder.Release(r.reserved)
+		r.reserved = 0
 	}
 }
 
 // The methods below need the mutex.
+
+// reserveFor raises the memory that is reserved for a request to bytes.
+func (l *Limits) reserveFor(r *Request, bytes, share int) error {
+	if why := r.Holder.reserve(bytes-r.reserved, share, 0); why != "" {
+		return l.refuse(errMemory, why)
+	}
+	r.reserved = bytes
+	return nil
+}
 
 func (l *Limits) httpClients() int { return l.held[waiting] + max(0, l.held[brief]-l.most.Requests) }
 

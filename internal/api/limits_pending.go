@@ -62,15 +62,18 @@ func (l *Limits) keepPending(port Port, c Pending) {
 	l.pending[port].Put(c, 1, l.pending[port].Size()+1)
 }
 
-// free returns the number of unused client slots.
-func (l *Limits) free() int { return max(0, l.most.Clients-l.clients()) }
+// freeSlots returns the number of unused client slots.
+func (l *Limits) freeSlots() int { return max(0, l.most.Clients-l.clients()) }
+
+// free returns the number of unused client slots for which there is memory, too.
+func (l *Limits) free() int { return min(l.freeSlots(), int(max(0, l.Ledger.free())/HTTPBytes)) }
 
 // borrowed returns how many unused client slots a port's pending connections occupy, beyond the port's
 // own slots for them.
 func (l *Limits) borrowed(port Port) int {
 	own := l.most.Strangers
 	if port == HTTP {
-		own = l.most.Spare - l.monitors() + max(0, l.requestRoom()-l.free())
+		own = l.most.Spare - l.monitors() + max(0, l.requestRoom()-l.freeSlots())
 	}
 	return max(0, l.pending[port].Size()-own)
 }

@@ -51,7 +51,7 @@ func (l *Limits) fillBrief(host netip.Addr) int {
 func (l *Limits) fillWaits(host netip.Addr) (waits []*Request) {
 	for len(waits) < 1000 {
 		r := &Request{Host: host}
-		if l.BeginRequest(r) != nil || l.BeginWait(r) != nil {
+		if l.BeginRequest(r) != nil || l.BeginWait(r, 0) != nil {
 			l.EndRequest(r)
 			break
 		}
@@ -101,16 +101,6 @@ func TestLimitsCountBothPorts(t *testing.T) {
 	assert.Equal(t, 4, l.fillBrief(hostB))
 }
 
-// The ports share the memory for unread answers. When it is full, the one that uses more makes room.
-func TestPortsShareUnreadAnswers(t *testing.T) {
-	l := smallLimits(nil)
-	assert.Equal(t, 100, l.UnreadRoom(HTTP, 99))
-	assert.Equal(t, 50, l.UnreadRoom(TCP, 5))
-	assert.Equal(t, 95, l.UnreadRoom(HTTP, 99))
-	assert.Equal(t, 95, l.UnreadRoom(HTTP, 30))
-	assert.Equal(t, 70, l.UnreadRoom(TCP, 80))
-}
-
 func TestHTTPKeepsItsPlaces(t *testing.T) {
 	l := smallLimits(func(most *LimitsConfig) { most.Clients, most.HostClients, most.Watches = 1, 1, 1 })
 	assert.Equal(t, 1, l.fillTCP(hostA, Ordinary))
@@ -120,10 +110,10 @@ func TestHTTPKeepsItsPlaces(t *testing.T) {
 
 	var page, second Request
 	l.BeginMonitoring(&page)
-	assert.Equal(t, nil, l.BeginWait(&page))
+	assert.Equal(t, nil, l.BeginWait(&page, 0))
 	l.BeginMonitoring(&second)
 	assert.Equal(t, monitor, second.place, "pages leave room for the metrics")
-	assert.Equal(t, http.StatusServiceUnavailable, ProblemOf(l.BeginWait(&second)).Status)
+	assert.Equal(t, http.StatusServiceUnavailable, ProblemOf(l.BeginWait(&second, 0)).Status)
 }
 
 // However HTTP has filled a node, an administrator on its machine can connect.
@@ -211,7 +201,7 @@ func TestConnectionsStayWithinTheirFiles(t *testing.T) {
 			case c.port == TCP:
 				c.isAdded = c.isAdded || l.AdmitClient(c, c.Host, map[netip.Addr]Standing{hostA: Local}[c.Host]) == nil
 			case c.place != none:
-				_ = l.BeginWait(&c.Request)
+				_ = l.BeginWait(&c.Request, 0)
 			case random.IntN(4) == 0:
 				l.BeginMonitoring(&c.Request)
 			default:
@@ -234,7 +224,7 @@ func TestWatchesThatBeginTogether(t *testing.T) {
 	var clients sync.WaitGroup
 	for i := range 100 {
 		clients.Go(func() {
-			if i%2 == 0 && l.AdmitWatch(Watcher{}) == nil || i%2 == 1 && l.BeginWait(new(Request)) == nil {
+			if i%2 == 0 && l.AdmitWatch(Watcher{}) == nil || i%2 == 1 && l.BeginWait(new(Request), 0) == nil {
 				n.Add(1)
 			}
 		})

@@ -358,7 +358,7 @@ groups:
             {{- else -}} delete files, or raise the limit: -max-bytes on all nodes, the disks of the journals, or the file below /ctl/quota {{- end }}
 
       - alert: DoozerNodeFull
-        expr: doozerd_clients > 0.9 * doozerd_clients_max or doozerd_client_watches > 0.9 * doozerd_client_watches_max
+        expr: doozerd_clients > 0.9 * doozerd_clients_max or doozerd_client_watches > 0.9 * doozerd_client_watches_max or doozerd_client_memory_bytes > 0.8 * doozerd_client_memory_max_bytes
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -17,6 +17,8 @@ import (
 type eager struct{}
 
 func (eager) AwaitShown(context.Context, *store.Event) error { return nil }
+func (eager) AwaitRoom() error                               { return nil }
+func (eager) Keep(store.Kept)                                {}
 func (eager) Flush() error                                   { return nil }
 func (eager) Idle() (<-chan time.Time, error)                { return nil, context.Canceled }
 

@@ -48,6 +48,8 @@ type Changes struct {
 
 	batch   []store.Event // the result of the latest Next, which Receive hands out
 	pending []store.Event // the part of batch that Receive has not returned
+	lent    *batchBuffer  // the pool's buffer from which batch and numbers come; may be nil
+	isKept  bool          // Receiver.Keep has been called for batch
 
 	// Next returns very large revisions in parts. incomplete is the revision that is only partly read, or
 	// 0. Its last visible change waits in delayed until it is known whether more visible changes follow.

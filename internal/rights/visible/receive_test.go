@@ -25,6 +25,8 @@ func (c *calls) Flush() error {
 	return nil
 }
 
+func (c *calls) AwaitRoom() error                { return nil }
+func (c *calls) Keep(store.Kept)                 {}
 func (c *calls) Idle() (<-chan time.Time, error) { return nil, io.EOF }
 
 // Receive waits for each visible change before it returns it, and flushes after each batch.

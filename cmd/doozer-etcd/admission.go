@@ -39,8 +39,9 @@ const (
 	strangerShare = 100
 )
 
-// portLimits are the flags -max-clients, -max-clients-host and -max-watches. 0 selects a flag's default.
-type portLimits struct{ clients, hostClients, watches int }
+// portLimits are the flags -max-clients, -max-clients-host and -max-watches, and the bytes that clients may
+// make the process keep. 0 selects a default.
+type portLimits struct{ clients, hostClients, watches, memory int }
 
 // port accepts the connections of etcd's clients, and counts their load.
 type port struct {
@@ -49,6 +50,8 @@ type port struct {
 	load   load.Table
 	byID   sync.Map // maps the ID of each open connection to its *portConn
 	lastID atomic.Int64
+
+	readers sync.Map // its keys are the *portConn values with unsent responses
 
 	// extraCalls counts the calls in progress beyond each connection's allowance of openCalls, summed
 	// over all connections. Its limit, maxExtraCalls, equals -max-watches, since streams and waits for
@@ -72,6 +75,7 @@ func (p portLimits) config(files int) api.LimitsConfig {
 		HostClients: cmp.Or(p.hostClients, math.MaxInt),
 		Watches:     cmp.Or(p.watches, defaultMaxWatches),
 		ConnWatches: math.MaxInt,
+		Memory:      cmp.Or(p.memory, memoryForClients()),
 		Strangers:   min(maxStrangers, files-reserve-clients),
 	}
 }
@@ -144,6 +148,10 @@ type portConn struct {
 	meter load.Meter
 	calls atomic.Int64 // the number of calls in progress
 
+	memory   api.Holder // what the connection makes the process keep: see memory.go
+	unsentMu sync.Mutex
+	unsent   int // the bytes of large responses that are in memory
+
 	certified certifiedUser // the user in the client's certificate; fixed after the TLS handshake
 
 	mu       sync.Mutex // serializes admit and Close
@@ -196,6 +204,8 @@ func (c *portConn) Close() error {
 	}
 	c.closed = true
 	c.port.limits.RemovePending(api.TCP, c)
+	c.port.limits.Ledger.Close(&c.memory)
+	c.port.readers.Delete(c)
 	c.port.byID.Delete(c.id)
 	c.port.load.Remove(&c.meter)
 	return c.Conn.Close()
@@ -212,7 +222,13 @@ func (c *portConn) admit() error {
 	if c.closed || c.admitted.Load() {
 		return nil
 	}
+	if err := c.port.limits.ReserveClient(&c.memory, connBytes, api.Ordinary); err != nil {
+		return err
+	}
 	err := c.port.limits.AdmitClient(c, c.host, api.Ordinary)
+	if err != nil {
+		c.memory.Release(connBytes)
+	}
 	c.admitted.Store(err == nil)
 	return err
 }

@@ -37,7 +37,7 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	}
 
 	mux := http.NewServeMux()
-	mux.Handle("/v3/", webSocketCalls(s.limitBodies(calls)))
+	mux.Handle("/v3/", webSocketCalls(s.limitBodies(chargeAnswers(calls))))
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the name of /v3/ in etcd 3.3
 		r.URL.Path = "/v3/" + strings.TrimPrefix(r.URL.Path, "/v3beta/")
 		mux.ServeHTTP(w, r)

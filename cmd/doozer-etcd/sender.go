@@ -44,32 +44,51 @@ type sender struct {
 	method  string
 	user    string
 	request any // the request of a unary call; nil for a stream
+
+	answer   any // the response that chargingCodec encodes next
+	reserved int // the bytes that the call has been charged
 }
 
 // admit attributes an authenticated call to its user, and applies the limits on clients and calls. The
-// methods in withoutUser count only against the limit on calls. The caller must call portConn.endCall
+// methods in withoutUser count only against the limit on calls. The caller must call end
 // afterwards, even after an error.
 func (c *sender) admit(of *services) (err error) {
 	if !slices.Contains(withoutUser, c.method) {
 		c.user = of.user
 		c.server.port.load.SetUser(&c.conn.meter, c.user)
+		c.server.port.limits.Ledger.Assign(&c.conn.memory, api.OwnerOf(c.user, c.conn.host))
 		err = c.conn.admit()
 	}
-	return errors.Join(err, c.conn.beginCall())
+	if err = errors.Join(err, c.conn.beginCall()); err != nil || !c.conn.admitted.Load() {
+		return err
+	}
+	return c.reserveCall()
+}
+
+// end counts the end of a call.
+func (c *sender) end() {
+	c.conn.endCall()
+	c.conn.memory.Release(c.reserved)
 }
 
 // BeginWatch counts a new watch, or returns an error that matches api.ErrFull. After a success, the
 // caller must call EndWatch.
-func (c *sender) BeginWatch() error {
-	err := c.server.port.limits.AdmitWatch(api.Watcher{})
-	if err == nil {
-		c.conn.meter.Watches.Add(1)
+func (c *sender) BeginWatch(requestBytes int) error {
+	limits := c.server.port.limits
+	if err := limits.AdmitWatch(api.Watcher{}); err != nil {
+		return err
 	}
-	return err
+	if err := limits.ReserveWatch(&c.conn.memory, watchBytes+requestBytes); err != nil {
+		limits.ReleaseWatch()
+		return err
+	}
+	c.conn.meter.Watches.Add(1)
+	return nil
 }
 
 // EndWatch counts the end of a watch.
-func (c *sender) EndWatch() {
+func (c *sender) EndWatch(requestBytes int) {
+	c.conn.memory.Release(watchBytes + requestBytes)
 	c.server.port.limits.ReleaseWatch()
 	c.conn.meter.Watches.Add(-1)
 }
@@ -194,7 +213,8 @@ func (s countedStream) RecvMsg(m any) error {
 // SendMsg implements grpc.ServerStream.
 func (s countedStream) SendMsg(m any) error {
 	s.sender.noteAnswer(m)
-	return s.ServerStream.SendMsg(m)
+	s.sender.answer = m
+	return s.ServerStream.SendMsg(s.sender)
 }
 
 // clientWatches implements the Watch service for one stream, and attributes the stream's watches to its

@@ -190,6 +190,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	s.end = end
 	defer context.AfterFunc(ctx, end)()
+	go port.limitReaders(life, log)
 	if opt.parent != nil { // track the load per client only if a parent node can show it
 		s.holders = &leaseHolders{byID: make(map[int64]heldLease)}
 		go port.load.Run(life)
@@ -288,6 +289,7 @@ func (s *server) open(ctx context.Context) error {
 // newGRPCServer returns a gRPC server with all services.
 func (s *server) newGRPCServer() *grpc.Server {
 	g := grpc.NewServer(
+		grpc.ForceServerCodecV2(newChargingCodec()),
 		grpc.MaxRecvMsgSize(keyspace.MaxRequest),
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.StaticStreamWindowSize(keyspace.MaxRequest),

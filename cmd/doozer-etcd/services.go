@@ -100,12 +100,16 @@ func (s *server) register(g *grpc.Server, d *grpc.ServiceDesc) {
 				answer, err = m.Handler(of.byName[d.ServiceName], ctx, func(request any) (err error) {
 					from.request = request
 					if err = decode(request); err == nil {
+						err = from.awaitReader(ctx)
+					}
+					if err == nil {
 						endWrite, err = s.writes.begin(ctx, from)
 					}
 					return err
 				}, wrap)
 				if err == nil {
 					from.noteAnswer(answer)
+					from.answer, answer = answer, from // see chargingCodec
 				}
 				return err
 			})
@@ -147,7 +151,7 @@ func (s *server) call(ctx context.Context, name string, answer func(*services, *
 	var full, explained error
 	if err == nil {
 		full = from.admit(of)
-		defer from.conn.endCall()
+		defer from.end()
 	}
 	from.conn.meter.Requests.Add(1)
 

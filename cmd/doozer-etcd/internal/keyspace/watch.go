@@ -55,6 +55,9 @@ type watch struct {
 	lost    bool // the watch may have sent changes that a recovery has since lost
 }
 
+// requestBytes returns about how much memory the watch's request takes, with the copies of its keys.
+func (w *watch) requestBytes() int { return 4 * proto.Size(w.q) }
+
 // wants reports whether the client wants to see a change of one of its keys.
 func (w *watch) wants(c *change) bool {
 	without := pb.WatchCreateRequest_NOPUT

@@ -56,9 +56,9 @@ type watchStream struct {
 // Watcher is the client of a stream. It counts the watches, and logs their refusals.
 type Watcher interface {
 	// BeginWatch counts a new watch, or refuses it with an error. After a success, EndWatch is called
-	// when the watch ends.
-	BeginWatch() error
-	EndWatch()
+	// when the watch ends. requestBytes is the memory of the watch's request and keys.
+	BeginWatch(requestBytes int) error
+	EndWatch(requestBytes int)
 	NoteError(ctx context.Context, request any, err error)
 }
 
@@ -66,8 +66,8 @@ type Watcher interface {
 // imposes no limit.
 type ownWatcher struct{}
 
-func (ownWatcher) BeginWatch() error                     { return nil }
-func (ownWatcher) EndWatch()                             {}
+func (ownWatcher) BeginWatch(int) error                  { return nil }
+func (ownWatcher) EndWatch(int)                          {}
 func (ownWatcher) NoteError(context.Context, any, error) {}
 
 // Watch serves one of the gateway's internal watch streams, to which no limits apply.
@@ -115,7 +115,7 @@ func (f *feed) drop(ws *watchStream) {
 	delete(f.asking, ws)
 	for _, w := range ws.watches {
 		f.index.remove(w)
-		ws.sender.EndWatch()
+		ws.sender.EndWatch(w.requestBytes())
 	}
 }
 
@@ -171,12 +171,12 @@ func (ws *watchStream) create(q *pb.WatchCreateRequest) error {
 	case w.keys.isEmpty():
 		return ws.refuse("mvcc: watcher range is empty", is.Changed)
 	}
-	err = ws.sender.BeginWatch()
+	err = ws.sender.BeginWatch(w.requestBytes())
 	if err != nil {
 		return ws.deny(q, err, is.Changed)
 	}
 	if !ws.add(w) {
-		ws.sender.EndWatch()
+		ws.sender.EndWatch(w.requestBytes())
 		return ws.refuse("mvcc: duplicate watch ID provided on the WatchStream", is.Changed)
 	}
 	if err := ws.send(&pb.WatchResponse{WatchId: w.id, Created: true}, is.Changed); err != nil {
@@ -297,7 +297,7 @@ func (w *watch) endWith(last *pb.WatchResponse) error {
 	w.feed.index.remove(w)
 	if w.watches[w.id] == w { // if not, w has already ended, and its ID may have been reused
 		delete(w.watches, w.id)
-		w.sender.EndWatch()
+		w.sender.EndWatch(w.requestBytes())
 	}
 	last.Header, last.WatchId, last.Canceled = w.Header(w.feed.rev), w.id, true
 	w.feed.mu.Unlock()

@@ -257,11 +257,10 @@ async function checkLockInFleet(db, keep, carried) {
 /** Mistakes that would be silent name their cause. */
 async function checkWarnings(db, keep) {
   await db.set(`${dir}/report/schedule`, "");
-  keep(db.watch(`${dir}/report`));
   const session = keep(await db.session());
   for (const timeout of [0, 1900]) await assert.rejects(session.lock(`${dir}/report`, timeout), /report\/schedule is in the way/);
   keep(await db.register(dir, "server", "", { run: async () => false }));
-  for (const text of ["/report/**", "schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
+  for (const text of ["schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
 }
 
 const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkBudget];

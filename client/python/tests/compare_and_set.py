@@ -2,6 +2,7 @@
 
 import json
 import sys
+from unittest import mock
 
 import doozer
 
@@ -21,6 +22,16 @@ def write(db: doozer.Client, form: str, path: str, rev: int, tree: int) -> None:
         db.commit(doozer.put(path + "-other", "new", tree), step, *filler)
 
 
+def count_requests(db: doozer.Client) -> None:
+    """A creation, and each change with the file's own revision, takes one request."""
+    with mock.patch.object(db._nodes, "ask", wraps=db._nodes.ask) as ask:
+        rev = db.set("/counted", "", rev=0)
+        rev = db.set("/counted", "", rev=rev)
+        rev = db.commit(doozer.put("/counted", "", rev))
+        db.delete("/counted", rev=rev)
+    assert ask.call_count == 4, ask.call_args_list
+
+
 with doozer.Client(sys.argv[1], timeout=60) as client, open(sys.argv[2], encoding="utf-8") as jobs:
     for job in json.load(jobs):
         try:
@@ -28,3 +39,4 @@ with doozer.Client(sys.argv[1], timeout=60) as client, open(sys.argv[2], encodin
             print("ok")
         except doozer.Mismatch as why:
             print("mismatch:", why)
+    count_requests(client)

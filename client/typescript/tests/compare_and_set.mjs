@@ -1,4 +1,5 @@
 // Makes the writes in a JSON file, and prints their results. The arguments are a node and that file. See compare_and_set_test.go.
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Client, check, del, Mismatch, put, putPersistent } from "doozer-client";
 
@@ -26,3 +27,16 @@ for (const job of JSON.parse(readFileSync(process.argv[3], "utf8"))) {
   }
 }
 process.stdout.write("", () => process.exit(0)); // The session stays open, so that the test finds its files.
+
+// A creation, and each change with the file's own revision, takes one request.
+const counted = new Client(process.argv[2], { timeout: 60_000 });
+const [ask, asked] = [counted.nodes.ask.bind(counted.nodes), []];
+counted.nodes.ask = (request) => {
+  asked.push(request.method);
+  return ask(request);
+};
+const created = await counted.set("/counted", "", { rev: 0 });
+const changed = await counted.set("/counted", "", { rev: created });
+await counted.delete("/counted", { rev: await counted.commit(put("/counted", "", changed)) });
+assert.deepEqual(asked, ["PUT", "PUT", "POST", "DELETE"]);
+await counted.close();

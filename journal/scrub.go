@@ -116,10 +116,19 @@ func (a *Archive) snapshotsUpTo(rev int64) []Snapshot {
 }
 
 // scrub returns an error if the snapshot is damaged or incomplete. It reads from the disk, and not from
-// the page cache.
+// the page cache. It ends with ErrMissing when the snapshot is pruned meanwhile: a removed file keeps its
+// disk space while it is open, and the writer has pruned it to get that space.
 func (s *Snapshot) scrub(p Progress) error {
 	fsenv.DropCache(s.disk.FS(), s.Path)
-	return s.checkWhole(p)
+	return s.checkWhole(func(bytes int64) error {
+		if _, err := s.disk.FS().Stat(s.Path); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s: revision %d is %w", s.Path, s.Rev, ErrMissing)
+		}
+		if p == nil {
+			return nil
+		}
+		return p(bytes)
+	})
 }
 
 // scrubChanges reads the records in (after, upTo] from the disk. It returns the revision up to which

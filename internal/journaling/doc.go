@@ -92,6 +92,12 @@
 // writer removes history early to keep that room, and warns before the disk is full
 // (writer/compactor.go: dropOldFiles, measure).
 //
+// While other programs leave no room for a snapshot, the changes may take only an eighth of the newest
+// snapshot's size. So the next one fits when the room returns, and the journal continues by itself. For
+// the same reason, changes do not run far ahead of a snapshot that is being copied from the node
+// (writer/space.go: outrunsBase). A verification closes a snapshot that was pruned, since the open file
+// would keep its space (journal/scrub.go: scrub).
+//
 // The writer measures each second for how large a tree it has room, and adds that to its report in the
 // tree (writer/room.go: tendDisk). The nodes refuse writes as "over quota" beyond the room of a majority
 // (peer/internal/recovery/room.go: Room). So a growing tree stalls only a minority.

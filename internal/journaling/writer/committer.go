@@ -77,15 +77,23 @@ func (w *committer) run(ctx context.Context) error {
 		case <-w.lags:
 			wakeReader(w.q.some)
 		case err := <-w.base:
-			w.base = nil
-			if err != nil {
-				return fmt.Errorf("%w: %w", status.ErrNoSnapshot, err)
+			if err := w.finishBase(err); err != nil {
+				return err
 			}
-			w.baseSaved()
 		case <-fresh:
 			return errFresh
 		}
 	}
+}
+
+// finishBase takes the result of saving the snapshot that precedes the records.
+func (w *committer) finishBase(err error) error {
+	w.base = nil
+	if err != nil {
+		return fmt.Errorf("%w: %w", status.ErrNoSnapshot, err)
+	}
+	w.baseSaved()
+	return nil
 }
 
 // commitBatch commits the records that are waiting.
@@ -104,6 +112,11 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		}
 	}
 
+	if w.outrunsBase(w.j.Pending()) {
+		if err := w.finishBase(<-w.base); err != nil {
+			return err
+		}
+	}
 	if err := w.commitRetrying(ctx); err != nil {
 		return err
 	}

@@ -39,7 +39,11 @@ func saveSnapshotOn(t *testing.T, d journal.Disk, rev int64, size int) {
 	t.Helper()
 	head := &journal.Head{Cluster: "c", Id: "A", Rev: rev}
 	files := func(yield func(store.File, error) bool) {
-		yield(store.File{Path: "/x", Value: make([]byte, size), Rev: 1}, nil)
+		for path, left := "/x", size; left > 0; path, left = path+"x", left-mb {
+			if !yield(store.File{Path: path, Value: make([]byte, min(left, mb)), Rev: 1}, nil) {
+				return
+			}
+		}
 	}
 	assert.Equal(t, nil, d.SaveSnapshotAs(journal.SnapshotPath(memoryDir, rev), 0, head, files))
 }

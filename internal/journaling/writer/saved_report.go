@@ -163,6 +163,13 @@ func (s *savedReport) setRoom(room int64) {
 	}
 }
 
+// measuredRoom returns the latest argument of setRoom, or 0 if the disk's size is unknown.
+func (s *savedReport) measuredRoom() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.room
+}
+
 // hasNews reports whether the writer has to send the cluster a new report: a later revision is on disk,
 // or the size of the largest tree that fits on the disk has changed much. That size can change even
 // while the journal saves nothing.

@@ -164,3 +164,26 @@ func TestIDIsWrittenAgain(t *testing.T) {
 		})
 	}
 }
+
+// A removed file keeps its disk space while it is open, so a verification closes a snapshot that was
+// pruned, and continues with the newer one.
+func TestScrubFreesPrunedSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := scrubbing(t, memdisk.New(1), scrubRate) // Reading it takes a second.
+		time.Sleep(firstScrub + tickOffset + 100*time.Millisecond)
+		saveSnapshotOn(t, f.storage, 101, 1000)
+		f.state.setDurable(101, nil)
+		assert.Equal(t, nil, f.storage.FS().Remove(journal.SnapshotPath(memoryDir, 100)))
+		taken := func() int64 {
+			size, free, err := f.storage.FS().Space(memoryDir)
+			assert.Equal(t, nil, err)
+			return size - free
+		}
+		assert.T(t, taken() > scrubRate, "want the snapshot to be open")
+
+		time.Sleep(400 * time.Millisecond)
+		assert.T(t, taken() < scrubRate, "the pruned snapshot is still open")
+		h := f.state.get(time.Now())
+		assert.T(t, h.Oldest == 101 && len(h.Errors) == 0, h)
+	})
+}

@@ -21,6 +21,10 @@ import (
 // The nodes keep the tree below that at a majority of the journals (room.go). If it is larger here, the
 // journal waits. It begins again with a snapshot of its node as soon as the tree fits.
 //
+// The journal cannot tell whether a loss of space lasts: a removed file that is still open looks like a
+// smaller disk. So it never fills a disk on which no snapshot fits now. Its own changes would keep the
+// snapshot out when the space returns, and it may not drop them.
+//
 // A backup removes nothing early: its history is what it is for.
 
 // disk is the state of the file system that a journal is on, in bytes.
@@ -95,14 +99,14 @@ func changeBytesAfter(a *journal.Archive, rev int64) (n int64) {
 func (d disk) needed() int64 { return d.snapshot + d.changes }
 
 // mayAdd reports whether a member's journal may write n bytes of changes. Normally half of the usable
-// space stays free for the next snapshot. If the newest snapshot alone exceeds half, no second one fits
-// anyway, so changes may fill the rest. They never take the space that is about to be reserved for a
-// recovery.
+// space stays free for the next snapshot. To outlast a shortage, changes may always take an eighth of the
+// snapshot's size. That is well within half of any disk that has room for the tree: see roomFor. They
+// never take the space that is about to be reserved for a recovery.
 func (d disk) mayAdd(n int64) bool {
 	if growth := d.reserveGrowth(); growth > 0 && n > d.free-growth {
 		return false
 	}
-	return d.size == 0 || d.snapshot > d.usable/2 || d.needed()+n <= d.usable/2
+	return d.size == 0 || d.needed()+n <= max(d.usable/2, d.snapshot+d.snapshot/8)
 }
 
 // excess returns by how much the history has to shrink, so that n bytes and the next snapshot fit.
@@ -163,6 +167,18 @@ func (w *committer) mustMeasureDisk() bool {
 		maxAge += status.IdleSyncEvery
 	}
 	return time.Since(w.measured) >= maxAge || w.written > w.disk.usable/64
+}
+
+// outrunsBase is called before n bytes are written. It reports whether they have to wait for the snapshot
+// that precedes them. checkRoom cannot measure that snapshot yet, so the changes get only the eighth of
+// the disk that the largest tree leaves them.
+func (w *committer) outrunsBase(n int) bool {
+	if w.base == nil || w.saved == nil {
+		return false
+	}
+	w.written += int64(n)
+	room := w.saved.measuredRoom()
+	return room > 0 && w.written > room/3
 }
 
 // checkRoom returns an error if a member's journal must not write n more bytes. Until a recovery ends,

@@ -27,9 +27,23 @@ func TestDiskHasRoomForTheNextSnapshot(t *testing.T) {
 	d.size *= 100 // other programs have the rest
 	assert.T(t, !d.mayAdd(101*mb))
 
-	d.snapshot, d.free = 501*mb, 399*mb // as an earlier release has left it
-	assert.T(t, d.mayAdd(200*mb))
 	assert.T(t, disk{snapshot: 1}.mayAdd(mb)) // the size is unknown
+}
+
+// However much space other programs take for a while, the next snapshot fits when they have freed it.
+func TestSnapshotFitsAfterShortage(t *testing.T) {
+	const size = 1024 * mb
+	for tree := int64(8 * mb); tree <= roomFor(size); tree += 8 * mb {
+		for taken := int64(0); taken < size-tree; taken += 8 * mb {
+			d := disk{size: size, usable: size - taken, free: size - taken - tree, snapshot: tree}
+			d.reserved = d.reserve()
+			assert.T(t, d.mayAdd(mb), "a shortage stops the writes at once", d)
+			for d.free >= mb && d.mayAdd(mb) {
+				d.changes, d.free = d.changes+mb, d.free-mb
+			}
+			assert.T(t, d.free+taken >= tree+d.changes, d)
+		}
+	}
 }
 
 // The history gives way only as far as the next snapshot needs.

@@ -64,7 +64,7 @@ func (n *node) passGate(g gate, p *api.Proposal) error {
 	case gateLocks:
 		return n.awaitGrants(p)
 	case gateLeaving:
-		return n.refuseBeforeEnd(p.Mutation)
+		return n.refuseBeforeEnd(p)
 	case gateUnchanged:
 		return guardWrite(p)
 	}
@@ -184,12 +184,16 @@ func (n *node) checkLostRevs(mutation []byte) error {
 
 // refuseBeforeEnd refuses writes shortly before this node exits. While recovery is on, the status
 // reports of nodes and journals still pass, because the exiting member then waits for the journals to
-// save its last writes.
-func (n *node) refuseBeforeEnd(mutation []byte) error {
-	if n.life.reached(phaseRefusing) && !(recovery.IsOn(n.st.View()) && changesOnlyReports(mutation)) {
-		return api.ErrReadonly
+// save its last writes. So do its own writes in /ctl, because it may still have to give a slot to a spare.
+func (n *node) refuseBeforeEnd(p *api.Proposal) error {
+	if !n.life.reached(phaseRefusing) {
+		return nil
 	}
-	return nil
+	isOwn := p.IsOwn && store.EachFileStepIs(p.Mutation, func(path string, _ int64) bool { return ctl.Contains(path) })
+	if recovery.IsOn(n.st.View()) && (isOwn || changesOnlyReports(p.Mutation)) {
+		return nil
+	}
+	return api.ErrReadonly
 }
 
 // guardWrite adds a step to a user's write that fails if the user's file, and so the permissions, have

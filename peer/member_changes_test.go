@@ -15,7 +15,7 @@ import (
 )
 
 // A node that ends refuses all writes. While recovery is on, it still takes the reports for which
-// it waits.
+// it waits, and its own changes of the members.
 func TestRefuseClients(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := start(t, testConfig())
@@ -37,6 +37,11 @@ func TestRefuseClients(t *testing.T) {
 		assert.Equal(t, nil, err)
 		r.node.life.advance(phaseRefusing)
 		assert.T(t, errors.Is(write("/a", "1"), api.ErrReadonly))
+		assert.T(t, errors.Is(write(ctl.Dir+"/a", "1"), api.ErrReadonly))
+		_, err = r.node.WriteChecked(t.Context(), mustSet(t, "/a", "1"))
+		assert.T(t, errors.Is(err, api.ErrReadonly), err)
+		_, err = r.node.WriteChecked(t.Context(), mustSet(t, ctl.Journals, "J1"))
+		assert.Equal(t, nil, err)
 		assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
 		assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))
 	})

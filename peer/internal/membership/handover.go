@@ -47,6 +47,9 @@ import (
 //     not wait, since waiting cannot preserve the quorum.
 //  8. It ends when a majority of the journals has the writes that it voted for: see leave_saved.go.
 //
+// Another member can fail while this one moves its clients. So a member applies rules 5 to 7 again and
+// again, until it stops voting. They then take all of -drain but lastWritesTime.
+//
 // A member counts only if it has applied the announcement that this node leaves: a member that was
 // heard just before may have failed since, for the same reason that stops this node.
 //
@@ -64,6 +67,10 @@ const (
 	leaveSoon   = 3 * time.Second
 	copyGrace   = 3 * time.Second      // time for a node that has copied the tree to become a member
 	leavePaused = 4 * handoverStepTime // a longer gap between observations means that this node was paused
+
+	// lastWritesTime is the end of -drain in which a member that has sent its clients away no longer waits
+	// for a spare. A quarter of -drain applies if that is shorter.
+	lastWritesTime = 2 * time.Second
 )
 
 // observation is what a leaving node sees of its cluster at one moment.
@@ -92,6 +99,11 @@ type departure struct {
 	heard  int64                 // when this node last saw a healthy member, itself included
 	until  int64                 // the deadline for waiting for other nodes
 	before map[consensus.ID]bool // the other members at the first observation, silent ones included
+
+	// again is set if the member has already decided to keep its slot, and checks whether it can still end.
+	again bool
+	// spent is the part of drain that had passed at begun. It is negative while ExtraDrain extends the time.
+	spent time.Duration
 }
 
 // handoverAction is what a leaving node does next.
@@ -126,6 +138,9 @@ func (d *departure) next(o *observation) handoverStep {
 	if len(others) > 0 || o.healthy[d.self] {
 		d.heard = o.now
 	}
+	if d.again && (o.leaving[d.self] == 0 || len(others) == 0 && !o.healthy[d.self]) {
+		return handoverStep{do: keepSlot} // The others have gone on without this node, or there is no quorum to keep.
+	}
 	d.extendDeadline(o, len(others) == 0 && o.healthy[d.self])
 	s := d.chooseStep(o, others)
 	limit := d.until
@@ -141,7 +156,7 @@ func (d *departure) next(o *observation) handoverStep {
 // extendDeadline gives more time while another node copies the tree, or has just done so, and after
 // a pause of this node. last says that this is the only healthy member.
 func (d *departure) extendDeadline(o *observation, last bool) {
-	end := d.begun + int64(d.drain)
+	end := d.begun + int64(d.drain-d.spent)
 	d.until = max(d.until, end)
 	paused := d.looked > 0 && o.now-d.looked > int64(leavePaused)
 	d.looked = o.now
@@ -186,12 +201,12 @@ func (d *departure) chooseEnd(o *observation, others map[consensus.ID]bool) hand
 		}
 	}
 
-	awaitsLink := o.plan.registered && waited < spareTimeout // the spare may have only just started
+	awaitsLink := !d.again && o.plan.registered && waited < spareTimeout // the spare may have only just started
 	needsSpare := rest <= members/2 && (o.plan.hasSpare || awaitsLink)
 	switch {
 	case (needsSpare || o.plan.changing) && o.leaving[d.self] > 0 && d.hasTimeForChange(o):
 		return d.chooseChange(o)
-	case waited >= d.drain/2 || alone && waited >= endedMoment:
+	case d.spent+waited >= d.drain/2 || alone && waited >= endedMoment:
 	case o.leaving[d.self] == 0:
 		return handoverStep{do: announceLeaving}
 	case !o.stays || len(o.slots) <= 2: // waiting cannot preserve the quorum
@@ -213,7 +228,11 @@ const (
 // hasTimeForChange reports whether the node may still wait for a change of the journal groups. The
 // rest of -drain is for its clients and its last writes.
 func (d *departure) hasTimeForChange(o *observation) bool {
-	return time.Duration(o.now-d.begun) < d.drain-d.drain/4
+	rest := d.drain / 4
+	if d.again {
+		rest = min(rest, lastWritesTime)
+	}
+	return d.spent+time.Duration(o.now-d.begun) < d.drain-rest
 }
 
 // chooseChange returns the step of a member that needs a spare, or whose journal groups change.

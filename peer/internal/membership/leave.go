@@ -49,7 +49,9 @@ func (k *Keeper) Leave(ctx context.Context, moveClients func(context.Context)) {
 	}
 
 	begun := time.Now()
-	err := k.handOverSlot(ctx)
+	d := &departure{self: k.Me.ID, drain: k.Drain, begun: k.Now()}
+	k.awaitStop(ctx)
+	err := k.handOverSlot(ctx, d)
 	if errors.Is(err, errKeepsSlot) {
 		k.endInSlot(ctx, k.Drain-time.Since(begun), moveClients)
 		return
@@ -77,7 +79,7 @@ func (k *Keeper) moveClientsBy(ctx context.Context, end time.Time, moveClients f
 	return end.Add(min(time.Since(begun), k.ExtraDrain))
 }
 
-// othersCheck is the time between two checks of AwaitOthersLeaving.
+// othersCheck is the time between two checks of the other members while the clients move.
 const othersCheck = 100 * time.Millisecond
 
 // AwaitOthersLeaving returns when no other member is going to stay, or when ctx or the node has ended.
@@ -120,14 +122,11 @@ func (k *Keeper) isWholeCluster(ctx context.Context) bool {
 
 // handOverSlot returns when this node is no longer a member, and the others can continue without it. If
 // they cannot, it returns an error. It returns errKeepsSlot if the node is to end as a member.
-func (k *Keeper) handOverSlot(ctx context.Context) error {
-	begun := k.Now()
-	d := departure{self: k.Me.ID, drain: k.Drain, begun: begun}
-	k.awaitStop(ctx)
+func (k *Keeper) handOverSlot(ctx context.Context, d *departure) error {
 	waits := waitLog{log: k.Log, longest: k.Drain}
 	for ctx.Err() == nil {
 		o, c, ok := k.observe(ctx)
-		if !ok && k.Now()-begun < int64(k.Drain) {
+		if !ok && k.Now()-d.begun < int64(d.drain-d.spent) {
 			continue // the node's loop was too busy to answer
 		}
 		if !ok {

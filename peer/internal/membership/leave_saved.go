@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/consensus"
@@ -21,6 +22,8 @@ import (
 //     If the others lose their majority with this member, these include all writes that the others
 //     acknowledge. The wait ends early after endedMoment without quorum, or when the time to drain is
 //     over.
+//
+// Until it stops voting, it also keeps the quorum if another member fails: see stayWhileNeeded.
 
 // endedMoment is for how long a member has to hear no majority before it concludes that the others
 // have ended.
@@ -36,11 +39,16 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 	retired := begun.Add(k.Node.Retire(retiring))
 	k.writeIfHeard(retiring, k.sendClientsAway)
 
-	ctx, cancel = context.WithDeadline(ctx, k.moveClientsBy(ctx, end, moveClients))
+	ctx, cancel = context.WithDeadline(ctx, k.moveClientsBy(ctx, end, k.keepingQuorum(moveClients)))
 	defer cancel()
 	k.writeIfHeard(ctx, k.deleteWritable)
 	wait.Sleep(ctx, time.Until(retired))
 	k.awaitCluster(ctx, func(c *Cluster) bool { return !isNeededToLeave(c, k.Me.ID) })
+	if k.stayWhileNeeded(ctx) {
+		k.Log.Info("others have taken over", "took", time.Since(begun))
+		k.unregisterSelf(ctx)
+		return
+	}
 
 	if rev, saved := k.awaitSaved(ctx); saved {
 		k.Log.Info("this node exits and keeps its slot: the journals have the whole tree",
@@ -49,6 +57,32 @@ func (k *Keeper) endInSlot(ctx context.Context, drain time.Duration, moveClients
 		k.Log.Warn("this node exits before a quorum of the journals has the whole tree",
 			"rev", rev, "after", time.Since(begun))
 	}
+}
+
+// keepingQuorum returns a function that calls moveClients, and repeats stayWhileNeeded meanwhile. A spare
+// cannot wait for the end of the move, since the clients may take nearly all the time.
+func (k *Keeper) keepingQuorum(moveClients func(context.Context)) func(context.Context) {
+	return func(ctx context.Context) {
+		moving, cancel := context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		defer cancel()
+		watcher.Go(func() {
+			for wait.Sleep(moving, othersCheck) {
+				k.stayWhileNeeded(moving)
+			}
+		})
+		moveClients(ctx)
+	}
+}
+
+// stayWhileNeeded returns when the quorum does not need this member, or when further waiting cannot
+// preserve the quorum before the deadline of ctx: see rules 5 to 7 in handover.go. It reports whether this
+// node's own slot has gone to another node.
+func (k *Keeper) stayWhileNeeded(ctx context.Context) (isReplaced bool) {
+	end, _ := ctx.Deadline()
+	d := &departure{self: k.Me.ID, drain: k.Drain, begun: k.Now(), again: true, spent: k.Drain - time.Until(end)}
+	return k.handOverSlot(ctx, d) == nil
 }
 
 // sendClientsAway lets the Go clients of this node move at their turns, also those that write nothing. They

@@ -23,6 +23,11 @@
 //
 // Most seeds have one round of faults. More than half of the rounds aim (schedule_aimed.go): they cut
 // the power right after an acknowledgement, a grant of the lock or a change of the journal groups.
+//
+// A third of the seeds end with a round whose cause passes (schedule_passing.go): other programs take the
+// room on small disks for a while, or members die while another one sends its clients away. The cluster
+// then has to serve before an operator deletes a file or starts a node.
+//
 // The command in the folder mutants plants bugs, and measures how soon fresh seeds find them.
 //
 // The same seed gives the same steps, and the same operations for each client. A run is no exact

@@ -30,6 +30,8 @@ type host struct {
 	held           []string      // see noteHeldFiles
 	interruptAfter time.Duration // see interruptCommand; 0: never
 	congestion     congestion
+	stoppedAt      time.Time          // of the latest SIGTERM
+	holders        []*memdisk.Process // see holdFiles
 
 	drill       atomic.Bool                 // its nodes and commands have -drill
 	readsFailed atomic.Bool                 // the disk has had read errors
@@ -139,7 +141,10 @@ func (h *host) disable() *process {
 }
 
 // stop sends SIGTERM to the service.
-func (h *host) stop() { h.disable().stop() }
+func (h *host) stop() {
+	h.stoppedAt = time.Now()
+	h.disable().stop()
+}
 
 // kill kills the service. The writer of a node lives on until it has saved what it has received.
 func (h *host) kill() { h.disable().kill() }
@@ -177,6 +182,10 @@ func (h *host) setWritersPaused(paused bool) { h.forWriters(func(p *process) { p
 // repairDisk ends the faults of the disk. What it has lost stays lost.
 func (h *host) repairDisk() {
 	h.disk.Unfill()
+	for _, p := range h.holders {
+		p.Kill()
+	}
+	h.holders = nil
 	h.disk.Intercept(nil)
 	h.disk.SetFaults(healthyDisk)
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -22,6 +25,31 @@ func (w *world) shrinkDisks(hosts string) {
 	for _, name := range hosts {
 		w.hosts[name].disk.SetCapacity(smallDisk)
 	}
+}
+
+// crowdDisk lets another program take a third of a small disk, or all that is free. No snapshot of the
+// largest tree fits then, but many changes do.
+func (h *host) crowdDisk() error {
+	p := h.disk.Start()
+	defer p.Kill()
+	_, free, err := p.Space(journalDir)
+	h.disk.Fill(max(0, free-smallDisk/3))
+	return err
+}
+
+// holdFiles opens the files of a journal in another process, as a copy of the directory does. They keep
+// their space until repairDisk, also if the writer prunes them.
+func (h *host) holdFiles() error {
+	p := h.disk.Start()
+	h.holders = append(h.holders, p)
+	entries, err := p.ReadDir(journalDir)
+	for _, e := range entries {
+		_, failure := p.OpenFile(path.Join(journalDir, e.Name()), os.O_RDONLY, 0)
+		if failure != nil && !errors.Is(failure, fs.ErrNotExist) {
+			return failure
+		}
+	}
+	return err
 }
 
 // writeLargeFiles writes so many large files, and then small ones. It returns nil when they exceed

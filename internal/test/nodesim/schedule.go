@@ -27,11 +27,14 @@ func draw(seed uint64) scenario {
 	d.drawLayout()
 	d.layout.semaphore = true
 	for range oneOf(d, 1, 1, 1, 2, 3) { // many short runs find more than a few long ones
-		d.drawRound()
+		d.drawRound(d.drawAnyFaults)
 	}
 	d.drawDistances()
 	if d.oneIn(3) {
 		d.add(expectFresh.on(""))
+	}
+	if d.oneIn(3) {
+		d.drawRound(d.drawPassingCause)
 	}
 	return d.scenario
 }
@@ -66,15 +69,15 @@ func (d *draft) drawLayout() {
 	d.slots, d.fast = d.layout.members, d.layout.fast
 }
 
-func (d *draft) drawRound() {
+// drawRound adds a round, whose faults drawFaults adds.
+func (d *draft) drawRound(drawFaults func()) {
 	d.roundBegins, d.spareJournals = len(d.steps), (d.slots-1)/2
 	d.add(mark.on(""))
 	withLifetime := d.oneIn(8)
 	if withLifetime {
 		d.add(setLifetime.on("").by(10 * time.Second))
 	}
-	oneOf(d, d.aimAtWrite, d.aimAtGrant, d.aimAtGrant, d.aimAtChange, d.aimAtChange, d.aimAtChange, d.aimAtChange,
-		d.drawUnaimed, d.drawUnaimed, d.drawUnaimed, d.drawUnaimed)()
+	drawFaults()
 	l := d.layout
 	fast := l.fast || has(d.steps, useFastMode)
 
@@ -92,6 +95,12 @@ func (d *draft) drawRound() {
 	if withLifetime {
 		d.add(expectExpired.on(""))
 	}
+}
+
+// drawAnyFaults adds the faults of a usual round.
+func (d *draft) drawAnyFaults() {
+	oneOf(d, d.aimAtWrite, d.aimAtGrant, d.aimAtGrant, d.aimAtChange, d.aimAtChange, d.aimAtChange, d.aimAtChange,
+		d.drawUnaimed, d.drawUnaimed, d.drawUnaimed, d.drawUnaimed)()
 }
 
 // drawUnaimed adds faults at random times. They may follow a change by the operator at once.

@@ -114,6 +114,47 @@ var scripts = []script{
 		scenario: on(one, seconds(3), shareDisk.on("a"), sleep(roomTime), overwriteOften.on(""), expectQuota.on("")),
 	},
 	{
+		name: "writes continue when another program has freed its space",
+		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), crowdDisk.on("a"), overwriteBlind.on(""),
+			repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
+	},
+	{
+		name: "writes continue when pruned files are closed",
+		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), seconds(2), holdFiles.on("a"), overwriteBlind.on(""),
+			repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
+	},
+	{
+		name: "changes leave room while a snapshot is copied",
+		scenario: on(three, shrinkDisk.on("abc"), expectQuota.on(""), emptyDisk.on("c"),
+			slowSnapshots.on("c").by(10*time.Second), start.on("c"), seconds(2), overwriteHalf.on(""),
+			repairDisk.on("c"), expectWhole.on("")),
+	},
+	{
+		name: "a spare takes over after a death during a handover",
+		scenario: on(withSpares(3, 1), addSlowClients.on("a"), stop.on("a"), seconds(1), slowDisk.on("acd").by(time.Second),
+			kill.on("b"), expectEnd.on("a"), repairDisk.on("acd"), expectServing.on("cd")),
+	},
+	{
+		name: "a spare takes over after a death at the end of a handover",
+		scenario: on(withSpares(3, 1), stop.on("a"), sleep(600*time.Millisecond), kill.on("b"), expectEnd.on("a"),
+			expectServing.on("cd")),
+	},
+	{
+		name: "a node ends in time after a death without a spare",
+		scenario: on(three, stop.on("a"), sleep(300*time.Millisecond), kill.on("b"), seconds(3), expectServing.on("c"),
+			expectEnd.on("a")),
+	},
+	{
+		name: "a node ends soon when the quorum is lost during a handover",
+		scenario: on(withSpares(3, 1), stop.on("a"), sleep(300*time.Millisecond), kill.on("bc"),
+			awaitEnd.on("a"), start.on("abc"), seconds(5)).within(4 * time.Second),
+	},
+	{
+		name: "all nodes end in time if they stop during a handover",
+		scenario: on(withSpares(3, 1), addSlowClients.on("ab"), stop.on("a"), seconds(1), stop.on("bcd"),
+			expectEnd.on("abcd"), start.on("bc"), expectJournals.on("abc")),
+	},
+	{
 		name: "a node on a full disk recovers, again and again",
 		scenario: on(one, seconds(3), fillDisk.on("a"), sendWrite.on("a"), seconds(20),
 			cutPower.on("a"), start.on("a"), seconds(5), expectList.on("a"), seconds(20),

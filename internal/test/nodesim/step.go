@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"fmt"
 	"strings"
 	"syscall"
 	"time"
@@ -59,6 +60,7 @@ const (
 	start        action = "start"
 	stop         action = "stop"              // SIGTERM; the step does not wait
 	awaitEnd     action = "await the end of"  // a service that was stopped
+	expectEnd    action = "expect the end of" // the same, within -drain of its stop
 	kill         action = "kill"              // the service
 	cutPower     action = "cut the power of"  // all these hosts at the same moment
 	pause        action = "pause"             // the service
@@ -96,9 +98,12 @@ const (
 // Faults of disks.
 const (
 	fillDisk      action = "fill the disk of"
-	shareDisk     action = "share the disk of" // other programs leave as much as a small disk has
-	slowDisk      action = "slow the disk of"  // each sync takes up to a time
-	breakDisk     action = "break the disk of" // many writes and syncs fail
+	shareDisk     action = "share the disk of"     // other programs leave as much as a small disk has
+	crowdDisk     action = "crowd the disk of"     // another program takes a third of a small disk
+	holdFiles     action = "hold the files of"     // another program opens the journal's files, so a prune frees no space
+	slowSnapshots action = "slow the snapshots of" // each takes a time
+	slowDisk      action = "slow the disk of"      // each sync takes up to a time
+	breakDisk     action = "break the disk of"     // many writes and syncs fail
 	failReads     action = "fail some reads of"
 	failSnapshots action = "fail snapshot reads of"    // all of them, and no others
 	failChanges   action = "fail the first changes of" // all reads of the first segment, and of the durable revision
@@ -123,6 +128,7 @@ const (
 	shrinkTree     action = "shrink the tree"
 	overwriteOften action = "overwrite a large file often"
 	overwriteHalf  action = "overwrite a large file with half of a small disk"
+	overwriteBlind action = "overwrite a large file until the disks stall"
 	shrinkDisk     action = "shrink the disk of" // and wait until the nodes know
 )
 
@@ -209,6 +215,8 @@ const (
 	renewOften       action = "renew more often than the history has changes"
 	expectEqualTrees action = "expect equal trees" // with all files below /ctl
 
+	addSlowClients action = "add clients that do not move to" // a node needs most of -drain to send them away
+
 	startWriter   action = "start a steady writer at"
 	expectNoPause action = "expect that no write of it took longer than"
 	expectWritten action = "expect all its acknowledged writes"
@@ -251,6 +259,8 @@ func (w *world) do(s step) error {
 		return w.overwriteFile(smallDisk * 3 / 2)
 	case overwriteHalf:
 		return w.overwriteFile(smallDisk / 2)
+	case overwriteBlind:
+		w.log.add("operator", fmt.Sprint("the overwrites end with: ", w.overwriteFile(smallDisk/2)))
 	case expectQuota:
 		return w.expectQuota()
 	case expectRoom:
@@ -341,6 +351,8 @@ func (w *world) doOn(h *host, s step) error {
 		h.stop()
 	case awaitEnd:
 		return w.awaitEnd(h)
+	case expectEnd:
+		return h.expectEnd()
 	case kill:
 		h.kill()
 	case cutPower:
@@ -381,6 +393,12 @@ func (w *world) doOnDisk(h *host, s step) error {
 		h.disk.Fill(smallDisk)
 	case fillDisk:
 		h.disk.Fill(0)
+	case crowdDisk:
+		return h.crowdDisk()
+	case holdFiles:
+		return h.holdFiles()
+	case slowSnapshots:
+		h.disk.Intercept(delaySnapshotSync(s.time))
 	case slowDisk:
 		h.disk.SetFaults(memdisk.Faults{MinSync: s.time / 4, MaxSync: s.time})
 	case breakDisk:
@@ -435,6 +453,8 @@ func (w *world) doAsClientOf(h *host, s step) error {
 		return w.expectNoStale(h)
 	case startWriter:
 		return w.startWriter(h)
+	case addSlowClients:
+		return w.addSlowClients(h)
 	case expectList:
 		return w.expectList(h)
 	case sendWrite:
@@ -515,6 +535,16 @@ func failChangeRead(c memdisk.Call) error {
 		return syscall.EIO
 	}
 	return nil
+}
+
+// delaySnapshotSync returns a function for memdisk.Disk.Intercept.
+func delaySnapshotSync(delay time.Duration) func(memdisk.Call) error {
+	return func(c memdisk.Call) error {
+		if c.Op == memdisk.Sync && strings.Contains(c.Path, ".snap") {
+			time.Sleep(delay)
+		}
+		return nil
+	}
 }
 
 // skipSync is a function for memdisk.Disk.Intercept.

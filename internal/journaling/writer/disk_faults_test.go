@@ -34,7 +34,7 @@ func compactorOn(t *testing.T, disk *memdisk.Disk, uptime *time.Duration) *compa
 	return newCompactor(quietTailer(t, cfg), cfg, func() time.Duration { return *uptime })
 }
 
-// saveSnapshotOn saves a snapshot of cluster A with one file of a size.
+// saveSnapshotOn saves a snapshot of cluster A whose values have a size in all.
 func saveSnapshotOn(t *testing.T, d journal.Disk, rev int64, size int) {
 	t.Helper()
 	head := &journal.Head{Cluster: "c", Id: "A", Rev: rev}

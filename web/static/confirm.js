@@ -1,6 +1,7 @@
 // The question before an action that must not happen by mistake.
 
 import { button } from "./button.js";
+import { isClusterDown, NO_QUORUM } from "./failure.js";
 import { element } from "./line.js";
 
 /**
@@ -32,13 +33,14 @@ export function openDialog(title, content) {
  * @param {object} content
  * @param {string} content.question
  * @param {string[]} content.details
+ * @param {string[]} [content.warnings] stand out, directly above the buttons
  * @param {string} content.action the label of the button that agrees
- * @param {HTMLElement} [content.preview]
+ * @param {HTMLElement} [content.preview] for all that can be long: it scrolls, so that the rest stays in view
  * @param {HTMLElement} [content.field] a further input
  * @param {import("./reason.js").Reason} [content.reason]
  * @returns {Promise<boolean>}
  */
-export function confirmAction({ question, details, action, preview, field, reason }) {
+export function confirmAction({ question, details, warnings = [], action, preview, field, reason }) {
   const cancel = button("Cancel", () => dialog.close());
   cancel.autofocus = true;
   const buttons = element("p", "buttons");
@@ -46,9 +48,11 @@ export function confirmAction({ question, details, action, preview, field, reaso
   buttons.append(cancel, button(action, agree, "danger"));
   preview?.classList.add("preview");
   const paragraphs = details.map((text) => element("p", "", text));
-  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", field ?? "", buttons]);
+  const risks = isClusterDown() ? [...warnings, NO_QUORUM] : warnings;
+  const marked = risks.map((text) => element("p", "warning", text));
+  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", field ?? "", ...marked, buttons]);
   dialog.classList.toggle("panel", Boolean(preview));
   dialog.role = "alertdialog";
-  dialog.ariaDescription = details.join(" ");
+  dialog.ariaDescription = [...risks, ...details].join(" ");
   return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes")));
 }

@@ -1,6 +1,7 @@
 // Files in the node's store: reading one, and writing it by compare-and-set.
 
 import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
+import { lacksQuorum, NO_QUORUM } from "./failure.js";
 import { localize } from "./moment.js";
 import { checkPath } from "./path.js";
 import { textOf } from "./text.js";
@@ -94,6 +95,7 @@ export function explain(err) {
   if (!(err instanceof ApiError)) return "The node is unreachable.";
   if (err.status === 401) return "This needs the cluster's secret as the password.";
   if (err.reason === "PERMISSION_DENIED") return "Your permissions do not allow this.";
+  if (lacksQuorum(err)) return NO_QUORUM;
   switch (err.error) {
     case "READONLY":
       return "This node cannot write now; another one may.";

@@ -1,0 +1,52 @@
+// Why a request has failed, in the terms in which a user can act on it.
+
+import { ApiError } from "./api.js";
+
+/**
+ * The kind of a failure: the node does not answer, it refuses the login, the user lacks a permission, or the node answers and
+ * cannot give the data.
+ * @typedef {"down" | "login" | "permission" | "unreadable"} FailureKind
+ */
+
+/**
+ * Returns the kind of a request's error. Only a proxy answers with an error that has none of the protocol's names.
+ * @param {unknown} err
+ * @returns {FailureKind}
+ */
+export function kindOf(err) {
+  if (!(err instanceof ApiError)) return "down";
+  if (err.status === 401) return "login";
+  if (err.status === 403) return "permission";
+  return err.status >= 502 && !/^[A-Z_]+$/.test(err.error) ? "down" : "unreadable";
+}
+
+/** Whether the banner says that the cluster is down. */
+export const isClusterDown = () => document.body.dataset.health === "down";
+
+/**
+ * Whether a node has refused a request because it has no quorum. A node that has lost quorum some time ago refuses writes
+ * without naming that cause.
+ * @param {ApiError} err
+ */
+export const lacksQuorum = (err) => err.reason === "NO_QUORUM" || (err.error === "READONLY" && (err.detail.includes("no quorum") || isClusterDown()));
+
+export const NO_QUORUM = "This node has no quorum: it cannot reach a majority of the members.";
+
+/**
+ * Says why a view cannot show its data.
+ * @param {any} err
+ * @param {string} what the data, as in "the sessions"
+ * @returns {string}
+ */
+export function explainRead(err, what) {
+  switch (kindOf(err)) {
+    case "down":
+      return "This node does not answer.";
+    case "login":
+      return "The node refuses your login. Reload the page, and log in again.";
+    case "permission":
+      return `You are not permitted to read ${what}.`;
+    default:
+      return `The node cannot read ${what}: ${err.detail || err.error}.`;
+  }
+}

@@ -232,6 +232,7 @@ var asked = []struct {
 	{"PUT /v1/files/{path...}", "PUT", "files/x", "one", access.Write},
 	{"DELETE /v1/files/{path...}", "DELETE", "files/y", "", access.Write},
 	{"POST /v1/txn", "POST", "txn", `{"steps":[{"op":"check","path":"/x","rev":-1}]}`, access.Write},
+	{"GET /v1/sessions", "GET", "sessions", "", access.Read},
 	{"POST /v1/sessions", "POST", "sessions", "", access.Write},
 	{"PUT /v1/sessions/{session}", "PUT", "sessions/s", "", access.Write},
 	{"POST /v1/locks/{path...}", "POST", "locks/l?session=s", "", access.Write},

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -90,9 +91,6 @@ func (rq *request) parseDrain(known ...string) (file, host string, q *query) {
 	if file == "/" || ctl.Contains(file) {
 		q.fail("name the path of an instance, as in /v1/drains/services/web/a")
 	}
-	if countConditions(rq.r.Header) > 0 {
-		q.fail("a drain does not take If-Match or If-None-Match")
-	}
 	if q.values.Has("host") {
 		var err error
 		if host, err = services.ParseHost(q.values.Get("host")); err != nil {
@@ -102,8 +100,16 @@ func (rq *request) parseDrain(known ...string) (file, host string, q *query) {
 	return file, host, q
 }
 
-// changeDrains plans and commits a change of an instance's drains, and sends the answer.
+var errMarkChanged = newError(http.StatusPreconditionFailed, proto.Response_REV_MISMATCH,
+	"the drains of the instance have changed meanwhile")
+
+// changeDrains plans and commits a change of an instance's drains, and sends the answer. The headers If-Match
+// and If-None-Match are about the instance's mark.
 func (rq *request) changeDrains(file string, plan drainPlanner) error {
+	conditions, err := writeCondition(rq.r.Header, ctl.Drained+file)
+	if err != nil {
+		return err
+	}
 	if !rq.may(rights.Write, file) {
 		return rights.ErrDenied
 	}
@@ -117,6 +123,11 @@ func (rq *request) changeDrains(file string, plan drainPlanner) error {
 			return store.ErrIsDir
 		}
 		r := services.ReadRecord(v, file)
+		for _, c := range conditions { // Each plan checks the revision of this mark again.
+			if isMet := c.Rev == r.DrainMark.Rev || c.Rev == store.Clobber && r.DrainMark.Exists(); !isMet {
+				return errMarkChanged
+			}
+		}
 		rq.setMarkAges(v, services.Records{file: r})
 		change, steps, err := plan(v, r)
 		if err != nil {

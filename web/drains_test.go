@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 )
@@ -121,3 +124,57 @@ func TestRepeatedUndrainEndsOneDrain(t *testing.T) {
 	assert.Equal(t, first, expectDrainChange(t, "DELETE", address, "", "cache", "kernel"))
 	assert.Equal(t, "kernel", reasonsOf(services.ReadRecord(n.View(), "/services/web/a").Drains()))
 }
+
+// A request with the revision of the mark changes only the drains that its sender has seen.
+func TestDrainsWithConditions(t *testing.T) {
+	w := newServicesWriter(t)
+	w.registerChecked("/services/web/a", "h1:1")
+	w.registerChecked("/services/web/b", "h2:1")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	a := url + "/v1/drains/services/web/a"
+	markRev := func() string {
+		var list instanceList
+		assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/services"))), &list))
+		return etagOf(list.Instances[0].MarkRev)
+	}
+
+	assert.Equal(t, http.StatusPreconditionFailed, call(t, "DELETE", a, "", "If-Match", "*").status)
+	assert.Equal(t, http.StatusOK, call(t, "POST", a+"?host=h1", "", "If-None-Match", "*").status)
+	seen := markRev()
+	expectDrainChange(t, "POST", a, "cache", "", "")
+	before := w.View().Applied()
+	assert.Equal(t, http.StatusPreconditionFailed, call(t, "POST", a, "", "If-None-Match", "*").status)
+	assert.Equal(t, http.StatusPreconditionFailed, call(t, "POST", a, "", "If-Match", seen).status)
+	assert.Equal(t, http.StatusPreconditionFailed, call(t, "DELETE", a+"?host=h1", "", "If-Match", seen).status)
+	assert.Equal(t, before, w.View().Applied())
+	assert.Equal(t, http.StatusOK, call(t, "DELETE", a+"?host=h1", "", "If-Match", markRev()).status)
+	assert.Equal(t, "cache", reasonsOf(services.ReadRecord(w.View(), "/services/web/a").Drains()))
+}
+
+// The list calls an instance the last one exactly if its drain needs force.
+func TestLastInstanceNeedsForce(t *testing.T) {
+	const kinds = 4
+	for combination := range kinds * kinds * kinds {
+		w := newServicesWriter(t)
+		w.registerChecked("/services/other/a", "h:1")
+		for i, kind := range []int{combination % kinds, combination / kinds % kinds, combination / kinds / kinds} {
+			file := fmt.Sprint("/services/web/", i)
+			w.registerChecked([kinds]string{file, file, file, ctl.Unhealthy + file}[kind], [kinds]string{"h:1", "no address", "h:1"}[kind])
+			if kind == 2 {
+				w.set(ctl.Drained+file, "its server has not reacted")
+			}
+		}
+		_, url := start(t, Config{Store: w.Store, Node: cutOffWrites{lone{w}}})
+		var list instanceList
+		assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/services"))), &list))
+		for _, in := range list.Instances {
+			got := call(t, "POST", url+"/v1/drains"+in.Path, "")
+			assert.Equal(t, in.IsLast, strings.Contains(got.body, "the last instance"), combination, in.Path, got.body)
+		}
+	}
+}
+
+// cutOffWrites is a node that serves reads, and refuses all writes.
+type cutOffWrites struct{ lone }
+
+func (cutOffWrites) Propose(ps []api.Proposal) { apitest.Fail(ps, api.ErrReadonly) }

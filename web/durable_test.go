@@ -243,6 +243,7 @@ func TestAnswersRouseJournals(t *testing.T) {
 			rouses             bool
 		}{
 			{"GET", "/v1/services", "", true},
+			{"GET", "/v1/sessions", "", true},
 			{"GET", "/v1/walk?glob=/a/*", "", true},
 			{"GET", "/v1/changes", "", true},
 			{"POST", "/v1/txn", `{"steps":[{"op":"check","path":"/a","rev":0}]}`, true},

@@ -64,6 +64,7 @@ func (s *Server) addRoutes() {
 		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstance},
 		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
 
+		{"GET /v1/sessions", proto.Request_WALK, (*request).listSessions},
 		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},
 		{"PUT /v1/sessions/{session}", proto.Request_CHECKIN, (*request).renewSession},
 		{"DELETE /v1/sessions/{session}", proto.Request_CHECKIN, (*request).endSession},

@@ -49,6 +49,7 @@ func TestHalfClosedSearches(t *testing.T) {
 		"/v1/walk",
 		"/v1/prometheus-sd",
 		"/v1/services",
+		"/v1/sessions",
 		"/v1/locks/services",
 		"/v1/elections/services",
 	} {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
@@ -19,8 +20,11 @@ import (
 
 // instanceList is the answer of /v1/services.
 type instanceList struct {
-	Rev       int64            `json:"rev"`
-	Instances []listedInstance `json:"instances"`
+	Rev int64 `json:"rev"`
+	// Counts has the number of instances in each state that occurs, and Services the same for each service.
+	Counts    map[services.State]int    `json:"counts"`
+	Services  map[string]*serviceCounts `json:"services"`
+	Instances []listedInstance          `json:"instances"`
 	// Gone lists the instances that have left. It is nil without the URL parameter "gone".
 	Gone *proto.GoneList `json:"gone,omitempty"`
 }
@@ -29,6 +33,34 @@ type instanceList struct {
 type listedInstance struct {
 	*services.Status
 	MayDrain bool `json:"may_drain"`
+
+	IsUsable    bool  `json:"usable,omitempty"`
+	IsDrainable bool  `json:"drainable,omitempty"` // a drain can unlist it, or keep it unlisted
+	HasNoServer bool  `json:"no_server,omitempty"` // it has only a drain mark
+	IsLast      bool  `json:"last,omitempty"`      // its drain needs the parameter force
+	MarkRev     int64 `json:"mark_rev,omitempty"`  // the revision of its drain mark
+}
+
+// serviceCounts counts the instances of one service.
+type serviceCounts struct {
+	Total  int                    `json:"total"`
+	Usable int                    `json:"usable"`
+	Counts map[services.State]int `json:"counts"`
+}
+
+// add appends an instance to the list, and counts it.
+func (l *instanceList) add(in listedInstance) {
+	service := l.Services[in.Service]
+	if service == nil {
+		service = &serviceCounts{Counts: make(map[services.State]int)}
+		l.Services[in.Service] = service
+	}
+	if service.Total++; in.IsUsable {
+		service.Usable++
+	}
+	service.Counts[in.State]++
+	l.Counts[in.State]++
+	l.Instances = append(l.Instances, in)
 }
 
 // maxListedText bounds the characters of a text that can be the whole value of a file. Each valid
@@ -56,8 +88,11 @@ func (rq *request) serveServices() error {
 	}
 	records := services.ReadRecords(v, dir+"/**")
 	rq.setMarkAges(v, records)
-	statuses := records.Statuses()
-	answer := instanceList{Rev: v.Applied(), Instances: []listedInstance{}}
+	statuses, isLast := records.Statuses(), records.LastInRotation()
+	answer := instanceList{
+		Rev: v.Applied(), Instances: []listedInstance{},
+		Counts: make(map[services.State]int), Services: make(map[string]*serviceCounts),
+	}
 	for i := range statuses {
 		s := &statuses[i]
 		if tag != "" && !s.HasTag(tag) {
@@ -65,7 +100,12 @@ func (rq *request) serveServices() error {
 		}
 		cutTexts(s)
 		s.Owner = ownerOfSession(v, s.Session)
-		answer.Instances = append(answer.Instances, listedInstance{s, rq.may(rights.Write, s.Path)})
+		r := records[s.Path]
+		answer.add(listedInstance{
+			Status: s, MayDrain: rq.may(rights.Write, s.Path), IsUsable: s.State.IsUsable(),
+			IsDrainable: r.CheckDrainable() == nil, HasNoServer: !r.IsRegistered(), IsLast: isLast[s.Path],
+			MarkRev: r.DrainMark.Rev,
+		})
 	}
 	if wantsGone {
 		answer.Gone = rq.listGone(v, dir, tag)
@@ -73,23 +113,30 @@ func (rq *request) serveServices() error {
 	return rq.sendFound(v, answer)
 }
 
-// cutTexts shortens the texts of an instance to maxListedText.
+// cutTexts shortens the texts of an instance. The reason of a drain stays whole, unless a plain write of the
+// mark has made it longer than a command accepts.
 func cutTexts(s *services.Status) {
-	texts := []*string{&s.Address, &s.Reason, &s.Failure}
-	if s.DrainMark != nil {
-		for i := range s.DrainMark.Drains {
-			d := &s.DrainMark.Drains[i]
-			texts = append(texts, &d.Reason)
-			for k := range d.Earlier {
-				texts = append(texts, &d.Earlier[k].Reason)
-			}
+	s.Address, s.Failure = cutText(s.Address, maxListedText), cutText(s.Failure, maxListedText)
+	if s.DrainMark == nil {
+		s.Reason = cutText(s.Reason, maxListedText)
+		return
+	}
+	s.Reason = cutText(s.Reason, origin.MaxReason)
+	for i := range s.DrainMark.Drains {
+		d := &s.DrainMark.Drains[i]
+		d.Reason = cutText(d.Reason, origin.MaxReason)
+		for k := range d.Earlier {
+			d.Earlier[k].Reason = cutText(d.Earlier[k].Reason, origin.MaxReason)
 		}
 	}
-	for _, text := range texts {
-		if len(*text) > maxListedText {
-			*text = fmt.Sprintf("%.*s", maxListedText, *text)
-		}
+}
+
+// cutText returns a text of at most so many characters. If it has cut the text, the last one is an ellipsis.
+func cutText(text string, most int) string {
+	if len(text) <= most || fmt.Sprintf("%.*s", most, text) == text {
+		return text
 	}
+	return fmt.Sprintf("%.*s…", most-1, text)
 }
 
 // setMarkAges tells the records that were read from v how much of the TTLs in their drain marks has passed.

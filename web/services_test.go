@@ -48,13 +48,15 @@ func TestListServices(t *testing.T) {
 	w.set("/ctl/drained/services/db/2", "new disk")
 	const (
 		a = `{"path":"/services/web/a","service":"web","instance":"a","address":"10.0.0.1:80","state":"healthy",` +
-			`"listed":true,"session":"S","owner":"web[7]@h7","tags":["eu"],"priority":0,"weight":2,"may_drain":true}`
+			`"listed":true,"session":"S","owner":"web[7]@h7","tags":["eu"],"priority":0,"weight":2,"may_drain":true,` +
+			`"usable":true,"drainable":true}`
 		b = `{"path":"/services/web/b","service":"web","instance":"b","address":"h:80","state":"no-check",` +
-			`"listed":true,"priority":1,"weight":1,"standby":true,"may_drain":true}`
+			`"listed":true,"priority":1,"weight":1,"standby":true,"may_drain":true,"usable":true}`
 		db = `{"path":"/services/db/1","service":"db","instance":"1","address":":80","state":"unusable",` +
-			`"listed":true,"reason":"it has no host","may_drain":true},` +
+			`"listed":true,"reason":"it has no host","may_drain":true,"last":true},` +
 			`{"path":"/services/db/2","service":"db","instance":"2","state":"drained",` +
-			`"listed":false,"reason":"new disk","mark":{"drains":[{"reason":"new disk"}]},"may_drain":true}`
+			`"listed":false,"reason":"new disk","mark":{"drains":[{"reason":"new disk"}]},"may_drain":true,` +
+			`"drainable":true,"no_server":true,"mark_rev":7}`
 	)
 	for query, want := range map[string]string{
 		"": db + "," + a + "," + b, "?service=web&local=1": a + "," + b, "?tag=EU": a, "?service=db&tag=eu": "",
@@ -62,6 +64,10 @@ func TestListServices(t *testing.T) {
 	} {
 		assert.Equal(t, "["+want+"]", list(query), query)
 	}
+	const counts = `"counts":{"drained":1,"healthy":1,"no-check":1,"unusable":1},"services":{` +
+		`"db":{"total":2,"usable":0,"counts":{"drained":1,"unusable":1}},` +
+		`"web":{"total":2,"usable":2,"counts":{"healthy":1,"no-check":1}}},`
+	assert.T(t, strings.Contains(body(t, get(t, url+"/v1/services")), counts))
 	for _, query := range []string{"?service=*", "?service=/web", "?name=web"} {
 		assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/services"+query).StatusCode, query)
 	}
@@ -140,11 +146,13 @@ func TestListCutsLongValues(t *testing.T) {
 	w.set("/services/web/a", long)
 	w.set("/ctl/unhealthy/services/web/b", long)
 	w.set("/services/web/c", host)
+	w.set("/ctl/drained/services/web/d", long)
 	_, url := start(t, Config{Store: w.Store})
 	var answer instanceList
 	assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/services"))), &answer))
 	a, b, c := answer.Instances[0], answer.Instances[1], answer.Instances[2]
-	cut := strings.Repeat("é", maxListedText)
+	cut := strings.Repeat("é", maxListedText-1) + "…"
+	assert.Equal(t, strings.Repeat("é", origin.MaxReason-1)+"…", answer.Instances[3].DrainMark.Drains[0].Reason)
 	assert.Equal(t, []string{cut, cut, cut, host}, []string{a.Address, b.Reason, b.Failure, c.Address})
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base32"
 	"errors"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -179,10 +180,14 @@ func epochOf(v store.View, line []ctl.Fork) string {
 	return epoch
 }
 
+var errSessionChanged = newError(http.StatusPreconditionFailed, proto.Response_REV_MISMATCH,
+	"the session has ended, or its locks or files have changed since that version")
+
 // endSession ends a session, and waits for a while until its files are deleted. It succeeds if
 // there is no such session. With the parameter place, it requires that this file has the revision token.
+// With the parameter version, it requires that GET /v1/sessions would still list the session with that version.
 func (rq *request) endSession() error {
-	name, q := rq.parseSession("id", "stamp", "revoke", "place", "token")
+	name, q := rq.parseSession("id", "stamp", "revoke", "place", "token", "version")
 	revokes, place, token := q.flag("revoke"), q.values.Get("place"), q.number("token")
 	if (place == "") != (token == 0) {
 		q.fail("the parameters place and token go together")
@@ -195,12 +200,15 @@ func (rq *request) endSession() error {
 	if place != "" {
 		steps = append(steps, store.Step{Kind: store.Check, Path: place, Rev: token})
 	}
-	if revokes {
+	if version := q.values.Get("version"); revokes || version != "" {
 		v, err := rq.stateBeforeWrite()
+		if err == nil && version != "" {
+			err = rq.checkVersion(v, name, version)
+		}
 		if err != nil {
 			return err
 		}
-		if hasSession(v, name) {
+		if revokes && hasSession(v, name) {
 			_, leaseRev := v.Stat(ctl.SessionLease(name))
 			steps = append(steps, lockqueue.Revocation{Session: name, Lease: api.LeaseOf(v, name), LeaseRev: leaseRev}.Step())
 		}

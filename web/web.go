@@ -99,6 +99,7 @@ type Server struct {
 	bodyTurns bodyTurns
 
 	lockWaiters lockqueue.Waiters
+	snapshots   snapshotCache
 
 	firstLinks  health.FirstLinks
 	firstMemory health.FirstMemory
@@ -144,6 +145,7 @@ func New(cfg Config) (*Server, error) {
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
 	s.undoPlans.perUser, s.searches.perUser, s.exports.perUser, s.checks.perUser = 1, 1, 1, 1
+	s.snapshots.readers.perUser = 1
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil

@@ -149,6 +149,7 @@ func routeRows() []agedRow {
 		readAll("with those that are gone", get("/v1/services?gone=1", "i0")),
 		readOne("of one service", get("/v1/prometheus-sd?service=s0", "i0")),
 		readAll("", get("/v1/prometheus-sd", "i0")),
+		readAll("", get("/v1/sessions", "/app/locks/0")),
 		readOne("", get("/v1/locks/app/locks/0", "token")),
 		readAll("of `/ttl` as a queue", get("/v1/locks/ttl", "token")),
 		readOne("", get("/v1/elections/app/locks/0", "token")),

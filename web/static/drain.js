@@ -1,16 +1,14 @@
-// Taking an instance out of rotation, and putting it back, as "doozer drain" and "undrain" do. The rules are in
-// internal/meta/services/drain.go.
+// Taking an instance out of rotation, and putting it back, as "doozer drain" and "undrain" do. The node applies the rules, which
+// are in internal/meta/services/drain.go.
 
 import { ApiError } from "./api.js";
 import { confirmAction } from "./confirm.js";
-import { describeDrains } from "./drain-text.js";
-import { explainWrite, read } from "./files.js";
+import { describeDrain, describeDrains } from "./drain-text.js";
+import { explainWrite } from "./files.js";
 import { element } from "./line.js";
-import { DRAINED_WORDS, UNHEALTHY } from "./owned.js";
 import { Reason } from "./reason.js";
 
 const PATIENCE = 15_000; // ms for a server to react to its mark
-const PAUSE = 200; // ms between two looks at the instance meanwhile
 const TTLS = { "When I undrain it": "", "After 10 minutes": "10m", "After 1 hour": "1h", "After 8 hours": "8h", "After 1 day": "24h" };
 const NO_REACTION = "Its server has not reacted. It may be stalled, or be no registration.";
 
@@ -20,15 +18,17 @@ const NO_REACTION = "Its server has not reacted. It may be stalled, or be no reg
  * @typedef {object} Instance
  * @property {string} path
  * @property {string} service
- * @property {boolean} hasAddress
- * @property {boolean} isListed
- * @property {boolean} isMarked
- * @property {boolean} isRegistration
+ * @property {string} state
+ * @property {boolean} isDrainable
+ * @property {boolean} isLast
+ * @property {boolean} hasNoServer
  * @property {boolean} mayDrain
+ * @property {number} markRev 0 if it has no drain mark
  * @property {Drain[]} drains
  * @property {number} asOf the time of the node's answer, in ms
  */
-/** @typedef {(text: string) => void} Say */
+/** @typedef {{rev: number, ended: Drain[], kept: Drain[]}} Change the answer of /v1/drains */
+/** @typedef {(outcome: string | DrainReport) => void} Say */
 
 /** @type {Map<string, symbol>} the latest change that the user has made to each instance, by path */
 const latestChanges = new Map();
@@ -36,33 +36,27 @@ const latestChanges = new Map();
 /**
  * Returns the buttons of an instance by the names of their columns. An instance that is drained only with its host has both.
  * @param {Instance} instance
- * @param {Instance[]} all the instances of its service
  * @param {Say} say shows the progress and the outcome
  * @returns {Record<string, {text: string, act: () => Promise<void>}>}
  */
-export function drainButtons(instance, all, say) {
-  const { mayDrain, isMarked, isRegistration, drains } = instance;
-  const toDrain = { text: "Drain", act: () => drain(instance, all, say) };
+export function drainButtons(instance, say) {
+  const { mayDrain, markRev, isDrainable, drains } = instance;
+  const toDrain = { text: "Drain", act: () => drain(instance, say) };
   const toUndrain = { text: "Undrain", act: () => undrain(instance, say) };
   if (!mayDrain) return {};
-  if (!isMarked) return isRegistration ? { "": toDrain } : {};
-  return drains.every(({ host }) => host) ? { " ": toDrain, "": toUndrain } : { "": toUndrain };
+  if (!markRev) return isDrainable ? { "": toDrain } : {};
+  return isDrainable && drains.every(({ host }) => host) ? { " ": toDrain, "": toUndrain } : { "": toUndrain };
 }
 
 /**
- * Asks, drains an instance by name, and waits until its server has confirmed that.
+ * Asks, and drains an instance by name.
  * @param {Instance} instance
- * @param {Instance[]} all the instances of its service
  * @param {Say} say
  */
-async function drain(instance, all, say) {
-  const { path, service, isListed, hasAddress } = instance;
-  const asGood = all.filter((one) => one.hasAddress || !hasAddress); // DNS and templates skip other values
-  const other = asGood.find((one) => one.path !== path && one.isListed && !one.isMarked);
-  const isLast = isListed && !other;
+async function drain({ path, service, isLast, markRev }, say) {
   const details = ["Callers stop using the instance, and its server keeps running. It stays drained when the server restarts."];
-  if (instance.isMarked) details.push("It also stays drained when the drain of its host ends.");
-  if (isLast) details.unshift(`This is the last instance of ${service} in rotation that you can see. Callers may find no server.`);
+  if (markRev) details.push("It also stays drained when the drain of its host ends.");
+  const warnings = isLast ? [`This is the last instance of ${service} in rotation that you can see. Callers may find no server.`] : [];
 
   const reason = new Reason();
   const ttl = element("select", "field");
@@ -70,48 +64,51 @@ async function drain(instance, all, say) {
   const field = element("label", "reason-field", "Put it back");
   field.append(ttl);
   const action = isLast ? "Drain the last instance" : "Drain the instance";
-  if (!(await confirmAction({ question: `Take ${path} out of rotation?`, details, action, field, reason }))) return;
+  if (!(await confirmAction({ question: `Take ${path} out of rotation?`, details, warnings, action, field, reason }))) return;
 
   const report = beginChange(path, say);
-  const change = await changeDrains("POST", path, { ttl: ttl.value, force: isLast ? "1" : "" }, reason, report);
-  if (!change) return;
-  const replaced = change.ended.length > 0 ? ` Replaced: ${describeDrains(change.ended, Date.now())}.` : "";
-  const late = `${path} is not drained yet, and its mark stays.`;
-  const outcomes = { drained: `${path} is drained.`, missing: `${path} is drained, and no server is registered.` };
-  report((await awaitServer(path, outcomes, late)) + replaced);
+  report(`Draining ${path}…`);
+  try {
+    const { rev } = await changeDrains("POST", path, markRev, { ttl: ttl.value, force: isLast ? "1" : "" }, reason);
+    report(new DrainReport(path, rev, []));
+  } catch (err) {
+    report(explainChange(err, path));
+  }
 }
 
 /**
- * Asks, and ends the drain by name, or else those of hosts. If none remains, it waits until the server has noticed that.
+ * Asks, and ends the drain by name, or else those of hosts.
  * @param {Instance} instance
  * @param {Say} say
  */
-async function undrain({ path, drains, asOf }, say) {
+async function undrain({ path, drains, markRev, asOf }, say) {
   const named = drains.filter(({ host }) => !host);
   const [ending, staying] = named.length > 0 ? [named, drains.filter(({ host }) => host)] : [drains, []];
-  const details = [
-    `This ends: ${describeDrains(ending, asOf)}.`,
-    staying.length > 0 ? `The instance stays drained: ${describeDrains(staying, asOf)}.` : "Callers use the instance again as soon as it is healthy.",
-  ];
-  const question = staying.length > 0 ? `End one drain of ${path}?` : `Put ${path} back into rotation?`;
-  if (!(await confirmAction({ question, details, action: "Undrain the instance" }))) return;
+  const preview = element("div");
+  preview.append(...ending.map((one) => element("p", "", `This ends: ${describeDrain(one, asOf)}.`)));
+  preview.append(...staying.map((one) => element("p", "", `This stays: ${describeDrain(one, asOf)}.`)));
+  const [question, effect] =
+    staying.length > 0
+      ? [`End one drain of ${path}?`, "The instance stays drained."]
+      : [`Put ${path} back into rotation?`, "Callers use the instance again as soon as it is healthy."];
+  if (!(await confirmAction({ question, details: [effect], preview, action: "Undrain the instance" }))) return;
 
   const report = beginChange(path, say);
-  /** @type {{ended: Drain[], kept: Drain[]}} */
-  const change = { ended: [], kept: [] };
-  for (const { host = "" } of ending) {
-    const answer = await changeDrains("DELETE", path, { host }, new Reason(), report);
-    if (!answer) return;
-    change.ended.push(...answer.ended);
-    change.kept = answer.kept;
+  report(`Undraining ${path}…`);
+  /** @type {Drain[]} */
+  const ended = [];
+  let rev = markRev;
+  try {
+    for (const { host = "" } of ending) {
+      const change = await changeDrains("DELETE", path, rev, { host }, new Reason());
+      ended.push(...change.ended);
+      if (change.ended.length > 0) rev = change.rev;
+      if (change.kept.length === 0) break;
+    }
+    report(new DrainReport(path, rev, ended));
+  } catch (err) {
+    report((ended.length > 0 ? `Ended: ${describeDrains(ended, Date.now())}. The next drain: ` : "") + explainChange(err, path));
   }
-  const ended = change.ended.length > 0 ? ` Ended: ${describeDrains(change.ended, Date.now())}.` : "";
-  if (change.kept.length > 0) {
-    report(`${path} stays drained: ${describeDrains(change.kept, Date.now())}.${ended}`);
-    return;
-  }
-  const outcomes = { listed: `${path} is listed.`, unhealthy: `${path} is not drained, but unhealthy.`, missing: `${path} is not drained, and no server is registered.` };
-  report((await awaitServer(path, outcomes, `${path} has no mark, but is still unlisted.`)) + ended);
 }
 
 /**
@@ -124,61 +121,86 @@ async function undrain({ path, drains, asOf }, say) {
 function beginChange(path, say) {
   const change = Symbol(path);
   latestChanges.set(path, change);
-  return (text) => {
-    if (latestChanges.get(path) === change) say(text);
+  return (outcome) => {
+    if (latestChanges.get(path) === change) say(outcome);
   };
 }
 
 /**
- * Sends a request to /v1/drains, and returns its answer. It shows a failure, and then returns nothing.
+ * Sends a request to /v1/drains, which fails unless the instance's mark still has a revision.
  * @param {string} method
  * @param {string} path
+ * @param {number} markRev
  * @param {Record<string, string>} query
  * @param {Reason} reason
- * @param {Say} say
- * @returns {Promise<{ended: Drain[], kept: Drain[]} | undefined>}
+ * @returns {Promise<Change>}
  */
-async function changeDrains(method, path, query, reason, say) {
-  try {
-    const given = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
-    const name = encodeURIComponent(path.slice(1)); // a browser would resolve "." and ".." between plain slashes
-    const answer = await reason.requestWrite(method, `drains/${name}?${given}`, {});
-    say(`Waiting for the server of ${path}…`);
-    return await answer.json();
-  } catch (err) {
-    const changed = "The service has changed meanwhile. Nothing was written.";
-    say(err instanceof ApiError && err.detail.includes("force=1") ? changed : explainWrite(err, changed));
-    return undefined;
-  }
+async function changeDrains(method, path, markRev, query, reason) {
+  const given = new URLSearchParams(Object.entries(query).filter(([, value]) => value));
+  const name = encodeURIComponent(path.slice(1)); // a browser would resolve "." and ".." between plain slashes
+  /** @type {Record<string, string>} */
+  const headers = markRev ? { "If-Match": `"${markRev}"` } : { "If-None-Match": "*" };
+  return (await reason.requestWrite(method, `drains/${name}?${given}`, { headers })).json();
 }
 
 /**
- * Waits until an instance has one of some states, and returns the sentence for it.
+ * @param {unknown} err the error of changeDrains
  * @param {string} path
- * @param {Record<string, string>} outcomes the sentences, by the results of readState
- * @param {string} late the sentence if the time runs out
- * @returns {Promise<string>}
+ * @returns {string}
  */
-async function awaitServer(path, outcomes, late) {
-  let state = "";
-  for (const end = performance.now() + PATIENCE; performance.now() < end; ) {
-    await new Promise((resolve) => setTimeout(resolve, PAUSE));
-    state = await readState(path).catch(() => "");
-    const outcome = outcomes[state];
-    if (outcome) return outcome;
-  }
-  return state ? `${late} ${NO_REACTION}` : `The mark of ${path} was changed, but the state of its server is unknown.`;
+function explainChange(err, path) {
+  if (err instanceof ApiError && err.detail.includes("force=1")) return "The service has changed meanwhile. Nothing was written.";
+  return explainWrite(err, `${path} has changed meanwhile. Nothing was written.`);
 }
 
-/**
- * Reads both files of a registration at one revision.
- * @param {string} path
- * @returns {Promise<"listed" | "drained" | "unhealthy" | "missing">}
- */
-async function readState(path) {
-  const listed = await read(path);
-  if (listed.rev) return "listed";
-  const { rev, text } = await read(UNHEALTHY + path, { rev: listed.asOf });
-  if (!rev) return "missing";
-  return text?.startsWith(DRAINED_WORDS) ? "drained" : "unhealthy";
+/** The outcome of a drain or an undrain. It describes the present state of the instance, and so stays true. */
+export class DrainReport {
+  rev; // the revision of the change
+  #path;
+  #ended;
+  #markRev = -1; // that of the instance at the last look
+  #late = 0; // when the server has had enough time to react to that mark, by performance.now()
+
+  /**
+   * @param {string} path
+   * @param {number} rev
+   * @param {Drain[]} ended the drains that an undrain has ended
+   */
+  constructor(path, rev, ended) {
+    this.rev = rev;
+    this.#path = path;
+    this.#ended = ended.length > 0 ? ` Ended: ${describeDrains(ended, Date.now())}.` : "";
+  }
+
+  /**
+   * Returns the sentences for a list of instances.
+   * @param {number} rev the revision of the list
+   * @param {Instance[]} instances
+   * @returns {string}
+   */
+  describe(rev, instances) {
+    if (rev < this.rev) return `The drains of ${this.#path} were changed. Its state is not known yet.`;
+    const instance = instances.find(({ path }) => path === this.#path);
+    const markRev = instance?.markRev ?? 0;
+    if (markRev !== this.#markRev) [this.#markRev, this.#late] = [markRev, performance.now() + PATIENCE];
+    if (markRev > this.rev) this.#ended = ""; // another client has changed the drains since
+    return this.#describeState(instance) + this.#ended;
+  }
+
+  /**
+   * @param {Instance | undefined} instance
+   * @returns {string}
+   */
+  #describeState(instance) {
+    const path = this.#path;
+    if (!instance) return `${path} is not drained, and no server is registered.`;
+    const { state, markRev, drains, asOf, hasNoServer } = instance;
+    if (state === "draining" || (state === "drained" && !markRev)) {
+      if (performance.now() < this.#late) return `Waiting for the server of ${path}…`;
+      return `${path} ${markRev ? "is not drained yet, and its mark stays" : "has no mark, but is still unlisted"}. ${NO_REACTION}`;
+    }
+    if (markRev && this.#ended) return `${path} stays drained: ${describeDrains(drains, asOf)}.`;
+    if (markRev) return hasNoServer ? `${path} is drained, and no server is registered.` : `${path} is drained.`;
+    return state === "unhealthy" ? `${path} is not drained, but unhealthy.` : `${path} is listed.`;
+  }
 }

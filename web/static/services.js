@@ -1,38 +1,37 @@
-// The view of services, locks and sessions. The node lists the instances. The rest is from the tree that the stream keeps up to date.
+// The view of services, locks and sessions. The node lists them all, and the stream tells when to ask again.
 
-import { getJSON } from "./api.js";
-import { confirmAction } from "./confirm.js";
 import { drainButtons } from "./drain.js";
-import { attempt } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
-import { Latest } from "./latest.js";
 import { element } from "./line.js";
+import { LOCK_COLUMNS, rowOfSession, rowsOfLock, SESSION_COLUMNS } from "./lock-rows.js";
 import { format } from "./moment.js";
-import { concernsInstances, concernsSessions, countsOf, instanceOf, locksOf, ownersOf, servicesOf } from "./owned.js";
-import { requestWrite } from "./resend.js";
-import { format as addressOf } from "./route.js";
-import { SessionLabels } from "./session-labels.js";
+import { concernsInstances, describeCounts, instanceOf, servicesOf } from "./owned.js";
+import { describeProblems, Reading } from "./reading.js";
 import { Table, write } from "./table.js";
 import { plural } from "./value.js";
 
-const MOST = 500; // rows of a table
-const REST = 300; // ms between two drawings, however many sessions are renewed
-const RETRY = 2_000; // ms before the next request for the instances after an error
+const MOST = 500; // rows of a table that the page filters itself
+const TICK = 1_000; // ms between two updates of the times in the queues
+const POLL = 5_000; // ms between two requests for the sessions if the stream is quiet, which also notice a lost node or login
 const LOOKS = { unhealthy: "bad", unusable: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
 
 export class ServicesView {
   isRestricted = false; // whether the user has rules, and is no administrator
-  #labels = new SessionLabels();
-  #notice = element("p", "notice");
+  #target;
+  #notice = element("p", "notice"); // about the end of a session
   #outcome = element("p", "outcome"); // of a drain
+  #report = null; // the DrainReport in #outcome, which follows its instance
   #tree; // returns the tree
+  #sessionFiles = 0; // the number of files in /ctl/sess after the last change
   #filter = null; // null while the view is hidden
   #field;
-  #latest = new Latest(REST, (signal) => this.#draw(signal));
-  #instances = null; // null until the node has listed them
-  #listing = new Latest(REST, (signal) => this.#readInstances(signal));
-  #problem = element("p", "outcome"); // of that request
+  #ticker = 0;
+  #instanceList = new Reading("the instances", "services", () => ({ gone: 1 }), () => this.#takeInstances());
+  #sessionList = new Reading("the locks and sessions", "sessions", () => ({ filter: this.#filter }), () => this.#drawSessions());
+  #instances = []; // those of #instanceList, from instanceOf
+  #nextExpiry = Infinity; // when the first of their drains ends by its TTL, in ms
+  #problem = element("p", "asof");
   #summary = element("p", "counts");
   #gone = new GoneParts();
 
@@ -47,17 +46,11 @@ export class ServicesView {
     " ": "action",
     "": "action",
   });
-  #locks = new Part("Locks and elections", "No locks are held.", {
-    Path: "path",
-    Holder: "by",
-    Value: "address",
-    Token: "token",
-    Waiting: "waiting",
-    "": "action",
-  });
-  #sessions = new Part("Sessions", "There are no sessions.", { Session: "node", Owner: "by", Files: "waiting" });
+  #locks = new Part("Locks and elections", "No locks are held.", LOCK_COLUMNS);
+  #sessions = new Part("Sessions", "There are no sessions.", SESSION_COLUMNS);
 
   constructor(target, route, tree) {
+    this.#target = target;
     this.#tree = tree;
     this.#field = new FilterField(route, () => target.focus(), { placeholder: "Filter: name, tag, unhealthy…", label: "Filter by any text" });
     target.tabIndex = -1;
@@ -71,117 +64,125 @@ export class ServicesView {
   }
 
   show({ filter }) {
-    this.#listing.soon(); // also after a new tree, with which the user's rights can have changed
-    if (filter === this.#filter) return;
+    const isSame = filter === this.#filter;
+    if (isSame || this.#filter === null) this.#instanceList.soon(); // also after a new tree, with which the user's rights can have changed
     this.#filter = filter;
+    this.#sessionList.soon();
+    if (isSame) return;
     this.#field.show(filter);
+    this.#report = null;
     write(this.#notice, "");
     write(this.#outcome, "");
-    this.#latest.now();
+    this.#ticker ||= setInterval(() => this.#tick(), TICK);
+    this.#drawInstances();
+    this.#drawSessions();
   }
 
   hide() {
-    this.#latest.stop();
-    this.#listing.stop();
-    this.#instances = null;
+    clearInterval(this.#ticker);
+    this.#ticker = 0;
+    this.#instanceList.stop();
+    this.#sessionList.stop();
+    this.#instances = [];
+    this.#nextExpiry = Infinity;
     this.#filter = null;
   }
 
+  // The renewals of sessions cause no request: they delete no file, and leave the number of sessions as it is.
   changed(files) {
     const ofInstances = files.filter(concernsInstances);
-    if (ofInstances.length > 0) this.#listing.soon(ofInstances);
-    if (files.some(concernsSessions)) this.#latest.soon();
+    if (ofInstances.length > 0) this.#instanceList.soon(ofInstances);
+
+    const before = this.#sessionFiles;
+    this.#sessionFiles = this.#tree().find("/ctl/sess")?.live ?? 0;
+    const locks = new Set(this.#sessionList.answer?.locks.list.map(({ path }) => path));
+    const ofSessions = files.filter(({ path, del }) =>
+      path.startsWith("/ctl/sess/") ? del || this.#sessionFiles !== before : path.startsWith("/ctl/link/") || locks.has(path.slice(0, path.lastIndexOf("/"))),
+    );
+    if (ofSessions.length > 0) this.#sessionList.soon(ofSessions);
   }
 
-  // A long list takes the node longer, so the next request waits that much longer. Returns the revision of the answer,
-  // which behind a balancer can be older than the stream.
-  async #readInstances(signal) {
-    const began = Date.now();
-    let pause = RETRY;
-    let answer;
-    try {
-      answer = await getJSON("services", { local: 1, gone: 1 }, signal);
-      this.#gone.list = answer.gone;
-      this.#instances = answer.instances.map((one) => instanceOf(one, began));
-      write(this.#problem, "");
-      this.#latest.now();
-      pause = Math.min(3 * (Date.now() - began), RETRY);
-    } catch (err) {
-      signal.throwIfAborted();
-      write(this.#problem, `The instances cannot be read, so this list may be out of date: ${err.message}`);
-      this.#listing.soon();
+  // A drain can expire without a change of a file, if its mark has a longer drain too.
+  #tick() {
+    if (document.hidden) return;
+    const isDoubtful = this.#sessionList.problem || this.#instanceList.isCutOff || document.body.classList.contains("stale");
+    this.#instanceList.refreshAfter(Date.now() >= this.#nextExpiry ? 0 : isDoubtful ? POLL : Infinity);
+    this.#sessionList.refreshAfter(POLL);
+    this.#drawReport();
+    this.#drawSessions();
+  }
+
+  #takeInstances() {
+    const { answer, asOf } = this.#instanceList;
+    this.#instances = answer?.instances.map((one) => instanceOf(one, asOf)) ?? [];
+    const drains = this.#instances.flatMap((one) => one.drains);
+    this.#nextExpiry = asOf + drains.reduce((least, drain) => Math.min(least, drain.time_left_ms ?? Infinity), Infinity);
+    this.#drawInstances();
+  }
+
+  #drawInstances() {
+    const { answer, problem } = this.#instanceList;
+    this.#drawProblems();
+    this.#drawReport();
+    if (!answer) {
+      write(this.#summary, "");
+      this.#services.clear();
+      this.#gone.clear();
+      return;
     }
-    await new Promise((resolve) => setTimeout(resolve, pause));
-    return answer?.rev;
+
+    const passes = testOfTexts(this.#filter);
+    const services = servicesOf(this.#instances, answer.services);
+    const { length } = this.#instances;
+    write(this.#summary, length > 0 ? `${plural(services.length, "service")}, ${plural(length, "instance")}: ${describeCounts(answer.counts)}` : "");
+    const say = problem ? null : (outcome) => this.#say(outcome);
+    const groups = services.map((service) => rowsOfService(service, passes, say)).filter((rows) => rows.length > 0);
+    this.#services.isPartial = this.isRestricted;
+    this.#services.show(groups.flat(), groups.length, services.length);
+    this.#gone.show(answer.gone, passes, this.isRestricted);
   }
 
-  async #draw(signal) {
-    const owners = ownersOf(this.#tree(), this.isRestricted ? this.#labels.known : undefined);
-    const passes = testOfTexts(this.#filter);
-    const instances = this.#instances ?? [];
-    const services = servicesOf(instances);
-    write(this.#summary, instances.length > 0 ? `${plural(services.length, "service")}, ${plural(instances.length, "instance")}: ${countsOf(instances)}` : "");
+  #drawSessions() {
+    const { answer, asOf, problem } = this.#sessionList;
+    this.#drawProblems();
+    this.#locks.isPartial = this.#sessions.isPartial = this.isRestricted;
+    if (!answer) {
+      this.#locks.clear();
+      this.#sessions.clear();
+      return;
+    }
 
-    const groups = services.map((service) => rowsOfService(service, passes, (text) => this.#say(text))).filter((rows) => rows.length > 0);
-    const locks = locksOf(owners).map((lock) => this.#rowOfLock(lock, owners));
-    const sessions = [...owners.sessions].map(([session, { label, files }]) => ({
-      session,
-      texts: [session, label],
-      cells: { Session: session, Owner: label, Files: String(files.length) },
-    }));
-    const parts = [this.#locks, this.#services, this.#sessions];
-    for (const part of parts) part.isPartial = this.isRestricted;
-    if (this.#instances) this.#services.show(groups.flat(), groups.length, services.length);
-    if (this.#instances) this.#gone.show(passes, this.isRestricted);
-    this.#locks.showPassing(locks, passes);
-    this.#sessions.showPassing(sessions, passes);
+    const { locks, sessions } = answer;
+    const say = answer.may_end && !problem ? (text) => this.#notify(text) : null;
+    const rows = locks.list.flatMap((lock) => rowsOfLock(lock, problem ? 0 : Date.now() - asOf, say));
+    this.#locks.showListed(rows, locks, "more lock");
+    this.#sessions.showListed(sessions.list.map(rowOfSession), sessions, "more session");
+  }
 
-    if (!this.isRestricted) return;
-    this.#labels.keep(new Set(owners.links.values()));
-    const inSight = [this.#locks, this.#sessions].flatMap(({ shown }) => shown.map(({ session }) => session));
-    const wanted = [...inSight, ...[...owners.sessions.keys()].slice(0, MOST)]; // the filter also reads labels
-    const hasLearnt = await this.#labels.learn(wanted.filter((name) => owners.sessions.has(name)), signal);
-    if (hasLearnt && !signal.aborted) this.#latest.soon();
+  #drawProblems() {
+    const problems = describeProblems([this.#instanceList, this.#sessionList]);
+    write(this.#problem, problems);
+    this.#target.classList.toggle("outdated", problems !== "");
+  }
+
+  #drawReport() {
+    if (this.#report) write(this.#outcome, this.#report.describe(this.#instanceList.answer?.rev ?? 0, this.#instances));
   }
 
   // The rows change their order, so the button with the focus may now stand for another instance, or be gone.
-  #say(text) {
-    write(this.#outcome, text);
+  #say(outcome) {
+    if (this.#filter === null) return;
+    this.#report = typeof outcome === "string" ? null : outcome;
+    if (this.#report) this.#instanceList.soon([outcome]);
+    else write(this.#outcome, outcome);
+    this.#drawReport();
     const focused = document.activeElement;
-    if (focused?.matches("td.action *, body")) this.#outcome.focus({ preventScroll: focused === document.body });
+    if (focused?.matches("td.action *, body, #services")) this.#outcome.focus();
   }
 
-  // The path leads to the holder's file, and the holder to its session with all its locks and services.
-  #rowOfLock(lock, { sessions }) {
-    const { path, file, session, by, value, token, waiting, rank, limit } = lock;
-    const cells = {
-      Path: { text: path, href: addressOf({ path: file }) },
-      Holder: { text: limit > 1 ? `${by} (${rank} of ${limit})` : by, href: addressOf({ view: "services", filter: session }) },
-      Value: { stored: value },
-      Token: String(token),
-      Waiting: String(waiting),
-      "": this.isRestricted || !session ? "" : { text: "End session", act: () => this.#endHolder(lock, sessions.get(session).files.length) },
-    };
-    return { lock: path, session, texts: [path, by, value, token], cells };
-  }
-
-  // Ends the session of a lock's holder, unless it has released the lock meanwhile.
-  async #endHolder({ path, file, token, session, by }, files) {
-    const details = [
-      "The holder may still run. It loses the lock when it hears from the cluster.",
-      `The session's locks and services end with it: ${plural(files, "file")} in all.`,
-    ];
-    const when = element("select", "field");
-    when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
-    const field = element("label", "reason-field", "Pass its locks on");
-    field.append(when);
-    if (!(await confirmAction({ question: `End the session of ${by}, which holds ${path}?`, details, action: "End the session", field }))) return;
-
-    const query = new URLSearchParams({ revoke: when.value, place: file, token: String(token) });
-    const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
-    const later = when.value === "1" ? " Its locks pass on within its lease and lock-delay." : "";
-    write(this.#notice, await attempt(`The session of ${by} has ended.${later}`, end, `${by} no longer holds ${path}. No session was ended.`));
-    this.#notice.focus(); // the button now stands for the next holder
+  #notify(text) {
+    write(this.#notice, text);
+    if (!document.activeElement?.matches("input, dialog *")) this.#notice.focus(); // the button now stands for the next holder
   }
 }
 
@@ -195,10 +196,11 @@ function testOfTexts(filter) {
   };
 }
 
-// A heading with the counts of all instances of a service, and the instances that pass. No rows if none does.
-function rowsOfService({ service, instances, look }, passes, say) {
+// A heading with the counts of all instances of a service, and the instances that pass. No rows if none does. Without say,
+// the rows have no buttons.
+function rowsOfService({ service, instances, counts, look }, passes, say) {
   const rows = instances
-    .filter(({ path, state, reason, details, address, routing, tags, session, by }) => passes([path, state, reason, details, address, routing, tags, by], session))
+    .filter((one) => passes([one.path, one.state, one.stateName, one.reason, one.details, one.address, one.routing, one.tags, one.by], one.session))
     .map((one) => {
       const { instance, state, reason, details, address, routing, tags, session, by, time } = one;
       const cells = {
@@ -210,16 +212,15 @@ function rowsOfService({ service, instances, look }, passes, say) {
         "Registered by": { text: by, isBoxed: true },
         Since: time ? format(new Date(time)) : "",
       };
-      Object.assign(cells, drainButtons(one, instances, say));
+      if (say) Object.assign(cells, drainButtons(one, say));
       return { session, look: LOOKS[state], cells };
     });
-  return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: countsOf(instances) } }, ...rows] : [];
+  return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: describeCounts(counts) } }, ...rows] : [];
 }
 
 // GoneParts shows the instances that are gone. Those of services that are down stand above the present instances, where an
 // operator looks first. The others stand below, so that a deployment pushes nothing out of sight.
 class GoneParts {
-  list; // the field "gone" of /v1/services
   above = element("section", "departed down");
   below = element("section", "departed others");
   #down = new Part("Gone from services that are down", "", GONE_COLUMNS);
@@ -229,12 +230,17 @@ class GoneParts {
   constructor() {
     this.above.append(...this.#down.elements);
     this.below.append(...this.#others.elements);
+    this.clear();
+  }
+
+  clear() {
     this.above.hidden = true;
     this.below.hidden = true;
   }
 
-  show(passes, isRestricted) {
-    const instances = this.list?.instances ?? [];
+  // list is the field "gone" of /v1/services.
+  show(list, passes, isRestricted) {
+    const instances = list?.instances ?? [];
     const rowsOf = (isDown) => instances.filter((one) => one.service_down === isDown).map(rowOfGone);
     this.#others.isPartial = isRestricted;
     this.#down.showPassing(rowsOf(true), passes);
@@ -244,7 +250,7 @@ class GoneParts {
 
     const first = this.above.hidden ? this.below : this.above;
     if (this.#limits.parentNode !== first) first.append(this.#limits);
-    write(this.#limits, limitsOfGone(this.list));
+    write(this.#limits, limitsOfGone(list));
   }
 }
 
@@ -268,22 +274,39 @@ class Part {
     this.elements = [heading, this.#frame, this.#note];
   }
 
-  // Shows the rows whose texts pass a test. The rows of a semaphore's holders count as one lock.
-  showPassing(all, passes) {
-    const rows = all.filter(({ texts, session }) => passes(texts, session));
-    const count = (some) => new Set(some.map((row) => row.lock ?? row)).size;
-    this.show(rows, count(rows), count(all));
+  // Shows neither rows nor a count, because they are not known.
+  clear() {
+    this.#fill([], "", "");
   }
 
-  // Shows rows, which are about found things of a total.
+  // Shows the rows whose texts pass a test.
+  showPassing(all, passes) {
+    const rows = all.filter(({ texts, session }) => passes(texts, session));
+    this.show(rows, rows.length, all.length);
+  }
+
+  // Shows the first rows, which are about found things of a total.
   show(rows, found, total) {
+    this.#showFound(rows.slice(0, MOST), found, total, rows.length - MOST, "more row");
+  }
+
+  // Shows the rows for a list that the node has filtered and cut. more names the things that it has left out.
+  showListed(rows, { list, found, total }, more) {
+    this.#showFound(rows, found, total, found - list.length, more);
+  }
+
+  #showFound(rows, found, total, omitted, more) {
     const number = (n) => n.toLocaleString("en");
-    write(this.#count, found === total ? number(total) : `${number(found)} of ${number(total)}`);
-    this.#frame.hidden = rows.length === 0;
-    this.shown = rows.slice(0, MOST);
-    this.#table.show(this.shown);
     const none = this.isPartial ? "None that you may see." : this.#none;
-    if (rows.length > MOST) write(this.#note, `And ${plural(rows.length - MOST, "more row")}. The filter finds them.`);
-    else write(this.#note, total === 0 ? none : found === 0 ? "Nothing matches the filter." : "");
+    const note = omitted > 0 ? `And ${plural(omitted, more)}. The filter finds them.` : total === 0 ? none : found === 0 ? "Nothing matches the filter." : "";
+    this.#fill(rows, found === total ? number(total) : `${number(found)} of ${number(total)}`, note);
+  }
+
+  #fill(rows, count, note) {
+    write(this.#count, count);
+    write(this.#note, note);
+    this.#frame.hidden = rows.length === 0;
+    this.shown = rows;
+    this.#table.show(rows);
   }
 }

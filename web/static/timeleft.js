@@ -8,7 +8,7 @@ const UNITS = [["d", 86_400], ["h", 3_600], ["min", 60], ["s", 1]];
  * @param {number} ms
  * @returns {string}
  */
-function inUnits(ms) {
+export function inUnits(ms) {
   let seconds = Math.floor(ms / 1000);
   const first = UNITS.findIndex(([, length]) => seconds >= length);
   const parts = [];

@@ -210,10 +210,41 @@ func (all Records) Survivor(leaving ...string) *Record {
 	best := new(Record)
 	for _, r := range all {
 		if !r.DrainMark.Exists() && !slices.Contains(leaving, r.Path) && !best.StandsInFor(r) {
-			best = r
+			if best = r; best.reach() == reachesTemplates {
+				break
+			}
 		}
 	}
 	return best
+}
+
+// LastInRotation returns the paths of the listed instances for which no Survivor in their service stands in.
+func (all Records) LastInRotation() map[string]bool {
+	byService := make(map[string]Records)
+	for file, r := range all {
+		dir := path.Dir(file)
+		if byService[dir] == nil {
+			byService[dir] = make(Records)
+		}
+		byService[dir][file] = r
+	}
+
+	isLast := make(map[string]bool)
+	for _, service := range byService {
+		best := service.Survivor()
+		for file, r := range service {
+			survivor := best
+			if r == best {
+				survivor = service.Survivor(file)
+			} else if !r.DrainMark.Exists() {
+				continue // Survivor has compared best with r
+			}
+			if !survivor.StandsInFor(r) {
+				isLast[file] = true
+			}
+		}
+	}
+	return isLast
 }
 
 // DescribeLoss says that a drain would take the last instances of a service out of rotation. last has

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/owners"
 )
 
 // LockVerb is "doozer lock".
@@ -269,7 +269,7 @@ var LocksVerb = subcmd.Verb{
 	Run: printLocks,
 }
 
-// lock is a lock or an election, with the files of its queue in order.
+// lock is the JSON of a lock or an election, with the files of its queue in order.
 type lock struct {
 	Path  string   `json:"path"`
 	Queue []holder `json:"queue"`
@@ -285,64 +285,53 @@ type holder struct {
 	Token    int64  `json:"token"`
 	Since    string `json:"since,omitempty"` // when the holder asked for the lock
 	jsonlines.Body
-
-	at      time.Time // the same as Since; zero if the cluster does not know it
-	place   ctl.Place
-	expires bool // the blocking file has a TTL
 }
 
-// newLock returns the lock with a queue that is not empty.
-func newLock(dir string, queue []holder) lock {
-	l := lock{Path: dir, Queue: queue}
-	if limit := queue[0].place.Limit; limit > 1 {
-		places := make([]ctl.Place, len(queue))
-		for i, h := range queue {
-			places[i] = h.place
-		}
-		l.Limit, l.Held = limit, ctl.CountHolders(places)
+func lockToJSON(l *owners.Lock) lock {
+	object := lock{Path: l.Path}
+	if l.Limit > 1 {
+		object.Limit, object.Held = l.Limit, l.Front
 	}
-	for i, h := range l.holders() {
-		if !h.at.IsZero() {
-			queue[i].Since = h.at.UTC().Format(time.RFC3339)
+	for i, p := range l.Queue {
+		h := holder{Session: p.Session, Label: p.Label, Token: p.Token}
+		if p.Role == owners.Obstacle {
+			h.Obstacle = p.Path
 		}
+		if i < l.Front && !p.Since.IsZero() {
+			h.Since = p.Since.UTC().Format(time.RFC3339)
+		}
+		if p.Publishes {
+			h.Body = jsonlines.NewBody(p.Value)
+		}
+		object.Queue = append(object.Queue, h)
 	}
-	return l
+	return object
 }
 
-func (l lock) holders() []holder { return l.Queue[:max(l.Held, 1)] }
-
-// addRows adds a row for each holder to a table, or one object to JSON.
-func (l lock) addRows(t *subcmd.Table) {
-	rows := slices.Clone(l.holders())
-	waiting := 0
-	for _, h := range l.Queue[len(rows):] {
-		if h.Obstacle != "" {
-			rows = append(rows, h)
-		} else {
-			waiting++
+// addLockRows adds a row for each holder and obstacle to a table, or one object to JSON.
+func addLockRows(t *subcmd.Table, l *owners.Lock) {
+	object, waiting := lockToJSON(l), l.Count(owners.Waiter)
+	for i, p := range l.Queue {
+		if p.Role == owners.Waiter || i > 0 && t.Inv.Format == subcmd.InJSON {
+			continue
 		}
-	}
-
-	for i, h := range rows {
-		ago, label := "-", cli.PrintableValue(h.Label)
-		if !h.at.IsZero() {
-			ago = max(0, time.Since(h.at)).Round(time.Second).String()
+		ago, label := "-", cli.PrintableValue(p.Label)
+		if !p.Since.IsZero() {
+			ago = max(0, time.Since(p.Since)).Round(time.Second).String()
 		}
-		if h.expires {
-			label = h.Obstacle + " is in the way until it expires"
-		} else if h.Obstacle != "" {
-			label = h.Obstacle + " is in the way"
+		if p.Expires {
+			label = p.Path + " is in the way until it expires"
+		} else if p.Role == owners.Obstacle {
+			label = p.Path + " is in the way"
 		} else if l.Limit > 1 {
 			label = fmt.Sprintf("%s (%d of %d)", cmp.Or(label, "-"), i+1, l.Limit)
 		}
-		if i == 0 || t.Inv.Format != subcmd.InJSON {
-			t.AddRow(l, l.Path, h.Token, waiting, ago, h.Session, label)
-		}
+		t.AddRow(object, l.Path, p.Token, waiting, ago, p.Session, label)
 	}
 }
 
 func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-	o, err := readOwners(ctx, inv)
+	set, _, err := readOwners(ctx, inv)
 	if err != nil {
 		return err
 	}
@@ -350,7 +339,13 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	if glob == "/" { // like any other directory with a final slash
 		glob = "/**"
 	}
-	locks, err := readLocks(ctx, inv, o, glob)
+	matches, err := validate.Glob(subcmd.GlobOf(glob))
+	if err != nil {
+		return err
+	}
+	locks, err := set.Locks(func(dir string) bool {
+		return matches.Match(dir) || strings.HasPrefix(dir+"/", subcmd.DirPrefix(glob))
+	})
 	if err != nil {
 		return err
 	}
@@ -362,68 +357,9 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 	}
 
 	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
-	for _, l := range locks {
-		l.addRows(t)
+	for i := range locks {
+		addLockRows(t, &locks[i])
 	}
 	t.Print()
 	return nil
-}
-
-// readLocks returns the locks that match a glob. A directory is a lock if its files have the names
-// that the clients give to their places in a queue.
-func readLocks(ctx context.Context, inv *subcmd.Invocation, o *owners, glob string) (locks []lock, err error) {
-	matches, err := validate.Glob(subcmd.GlobOf(glob))
-	if err != nil {
-		return nil, err
-	}
-
-	seen := make(map[string]bool)
-	for _, file := range o.files {
-		dir := ctl.LockOf(file, o.links[file])
-		if dir == "" || seen[dir] || !matches.Match(dir) && !strings.HasPrefix(dir+"/", subcmd.DirPrefix(glob)) {
-			continue
-		}
-		seen[dir] = true
-
-		queue, err := readQueue(ctx, inv, o, dir)
-		if err != nil {
-			return nil, err
-		}
-		if len(queue) > 0 {
-			locks = append(locks, newLock(dir, queue))
-		}
-	}
-	return locks, nil
-}
-
-// readQueue returns the queue of a lock, the holder first. It includes files without a session if they
-// block a waiter.
-func readQueue(ctx context.Context, inv *subcmd.Invocation, o *owners, dir string) (queue []holder, err error) {
-	for f, err := range inv.Client.Walk(ctx, dir+"/*", o.At...) {
-		if err != nil {
-			return nil, err
-		}
-		session := o.links[f.Path]
-		h := holder{Session: session, Token: f.Rev, place: ctl.NewPlace(f.Path, f.Value, f.Rev)}
-		h.at, _ = f.Origin()
-		if session == "" {
-			h.Obstacle, h.expires = f.Path, o.hasTTL[f.Path]
-			queue = append(queue, h)
-			continue
-		}
-		h.Label = o.describe(session).Label
-		if string(f.Value) != session && h.place.Limit == 1 {
-			// A process on a node holds the lock ctl.Roll on behalf of an operator, whom the value names.
-			if dir == ctl.Roll {
-				h.Label = string(f.Value) + " through " + h.Label
-			}
-			h.Body = jsonlines.NewBody(f.Value)
-		}
-		queue = append(queue, h)
-	}
-	slices.SortFunc(queue, func(a, b holder) int { return cmp.Compare(a.Token, b.Token) })
-	for len(queue) > 0 && queue[len(queue)-1].Obstacle != "" {
-		queue = queue[:len(queue)-1]
-	}
-	return queue, nil
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 )
 
 // SessionVerb is "doozer session".
@@ -98,85 +95,26 @@ var SessionsVerb = subcmd.Verb{
 }
 
 func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) error {
-	o, err := readOwners(ctx, inv)
+	set, isComplete, err := readOwners(ctx, inv)
 	if err != nil {
 		return err
 	}
 
-	files := make(map[string][]string)
-	for _, path := range o.files {
-		files[o.links[path]] = append(files[o.links[path]], path)
-	}
-
-	if !o.Listed {
+	if !isComplete {
 		inv.Report("this user sees only the sessions of files that it may read")
 	}
 	t := inv.NewTable("SESSION", "FILES", "ENDS", "LABEL")
-	for _, name := range slices.Sorted(maps.Keys(o.Known)) {
-		if o.Known[name] == nil {
-			continue
-		}
-		of := o.describe(name)
+	for _, s := range set.Sessions() {
 		object := struct {
 			Session  string    `json:"session"`
 			Label    string    `json:"label,omitempty"`
 			Deadline time.Time `json:"deadline"`
 			Files    []string  `json:"files"`
-		}{name, of.Label, of.Deadline.UTC(), append([]string{}, files[name]...)} // an empty list, not null, in JSON
-		t.AddRow(object, name, len(files[name]), time.Until(of.Deadline).Round(time.Second),
-			cli.PrintableValue(of.Label))
+		}{s.Name, s.Label, s.Deadline.UTC(), append([]string{}, s.Files...)} // an empty list, not null, in JSON
+		t.AddRow(object, s.Name, len(s.Files), time.Until(s.Deadline).Round(time.Second), cli.PrintableValue(s.Label))
 	}
 	t.Print()
 	return nil
-}
-
-// owners are the sessions and the files that belong to them, as of one revision.
-type owners struct {
-	*subcmd.SessionSet
-	links  map[string]string // from the path of a file to its session
-	files  []string          // the keys of links, in the order of a walk
-	hasTTL map[string]bool   // the paths of the files that have a TTL instead of a session
-}
-
-// describe returns the label and deadline of the named session, which must exist.
-func (o *owners) describe(name string) ctl.Session {
-	return ctl.ParseSession(string(o.Known[name].Value))
-}
-
-// readOwners reads all sessions, and the entries in ctl.Links that assign files to them. A restricted
-// user may not list sessions, so for such a user it looks up each session that an entry names.
-func readOwners(ctx context.Context, inv *subcmd.Invocation) (*owners, error) {
-	at := inv.ReadOptions()
-	if len(at) == 0 {
-		rev, err := inv.PresentRev(ctx)
-		if err != nil {
-			return nil, err
-		}
-		at = append(at, client.At(rev))
-	}
-	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, at)
-	if err != nil {
-		return nil, err
-	}
-
-	o := &owners{SessionSet: sessions, links: make(map[string]string), hasTTL: make(map[string]bool)}
-	for f, err := range inv.Client.Walk(ctx, ctl.Links+"/**", at...) {
-		if err != nil {
-			return nil, err
-		}
-		path, session := strings.TrimPrefix(f.Path, ctl.Links), string(f.Value)
-		lives, err := sessions.Has(ctx, session)
-		if err != nil {
-			return nil, err
-		}
-		if lives {
-			o.links[path] = session
-			o.files = append(o.files, path)
-		} else if ctl.SessionOfLink(session) == "" {
-			o.hasTTL[path] = true
-		}
-	}
-	return o, nil
 }
 
 // EsetVerb is "doozer eset".

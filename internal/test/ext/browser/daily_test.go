@@ -283,11 +283,11 @@ func (d *dailyWork) endLock() {
 	assert.Equal(d.t, nil, err)
 
 	holder := fmt.Sprintf("[%d]@", os.Getpid())
-	d.user.untilSays("#services .by a", holder)
+	d.user.untilSays("#services tr:not(.heading) .place a", holder)
 	d.user.until(texts("#services button"), []any{"Drain"}) // of the service: a user ends no sessions
 	d.user.endStep("locks")
-	b.untilSays("#services .by a", holder)
-	b.tabTo(b.eval(text("#services .by a")).(string))
+	b.untilSays("#services tr:not(.heading) .place a", holder)
+	b.tabTo(b.eval(text("#services tr:not(.heading) .place a")).(string))
 	b.until(texts("#services td.node"), []any{session.Name()})
 
 	// A holder that has released the lock during the question keeps its session.

@@ -1,22 +1,25 @@
 package browser
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/store"
+	"github.com/ha/doozer/web"
 )
 
 // The cells of each table, without tokens, times and routing, or the sentence in place of the
 // table. Each row is a line.
 const serviceRows = `[...document.querySelectorAll("#services > h2")].map((h2) => {
-  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .action, .routing, .tags")).map((td) => td.textContent).join(" | "));
+  const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .age, .action, .routing, .tags")).map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
 })`
 
@@ -57,8 +60,8 @@ func TestBrowserShowsServices(t *testing.T) {
 	)
 	b.until(serviceRows, []any{
 		web + unhealthy + "\na | no check | 10.0.0.4:80 | web[7]@host7\n" + healthy + "\n" + db,
-		"/jobs/backup | S2 |  | 1",
-		"S1 | web[7]@host7 | 3\nS2 |  | 2",
+		"/jobs/backup | 1 holder, 1 waiter | \nS2 | holder | \nweb[7]@host7 | waiter 1 of 1 | ",
+		"S1 | web[7]@host7 |  | /jobs/backup | 3\nS2 |  | /jobs/backup |  | 2",
 	})
 	b.until(text("#services .counts"), "2 services, 4 instances: 1 unhealthy, 1 healthy, 2 with no check")
 
@@ -66,7 +69,9 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.until(serviceRows, []any{db, "Nothing matches the filter", "Nothing matches the filter"})
 	b.until(texts("#services > h2"), []any{"Services 1 of 2", "Locks and elections 0 of 1", "Sessions 0 of 2"})
 	b.until("location.hash", "#services?filter=5432")
-	for filter, rows := range map[string]string{"healthy": healthy, "WEB+unhealthy": unhealthy} {
+	for filter, rows := range map[string]string{
+		"healthy": healthy, "WEB+unhealthy": unhealthy, "web+no-check": "a | no check | 10.0.0.4:80 | web[7]@host7",
+	} {
 		b.visit("#services?filter=" + filter)
 		b.until(serviceRows+"[0]", web+rows)
 	}
@@ -76,7 +81,7 @@ func TestBrowserShowsServices(t *testing.T) {
 	p.del("/ctl/link/jobs/backup/S2-http")
 	p.del("/jobs/backup/S2-http")
 	p.del("/services/web/b")
-	b.until(serviceRows+"[1]", "/jobs/backup | web[7]@host7 |  | 0")
+	b.until(serviceRows+"[1]", "/jobs/backup | 1 holder, 0 waiters | \nweb[7]@host7 | holder | ")
 	b.until(serviceRows+`[0].includes("10.0.0.2")`, false)
 
 	// A semaphore has a row for each holder. A plain lock in its queue waits, and so do later places.
@@ -85,7 +90,10 @@ func TestBrowserShowsServices(t *testing.T) {
 		p.set(file, value)
 		p.set(ctl.Links+file, "S2")
 	}
-	b.until(serviceRows+`[1].split("\n").slice(1)`, []any{"/pool | S2 (1 of 3) |  | 2", "/pool | S2 (2 of 3) |  | 2"})
+	b.until(serviceRows+`[1].split("\n").slice(2)`, []any{
+		"/pool | 2 holders, 2 waiters | ",
+		"S2 | holder 1 of 3 | ", "S2 | holder 2 of 3 | ", "S2 | waiter 1 of 2 | ", "S2 | waiter 2 of 2 | ",
+	})
 	b.until(texts("#services > h2")+"[1]", "Locks and elections 2")
 	b.visit("#services?filter=pool")
 	b.until(texts("#services > h2")+"[1]", "Locks and elections 1 of 2")
@@ -134,7 +142,7 @@ func TestBrowserAsksAgainForStaleServices(t *testing.T) {
   const send = window.fetch;
   window.staleAnswers = 3;
   window.fetch = async (url, options) => String(url).includes("/services") && window.staleAnswers-- > 0
-    ? Response.json({ rev: 1, instances: [] }) : send(url, options);
+    ? Response.json({ rev: 1, counts: {}, services: {}, instances: [] }) : send(url, options);
   true;
 }`)
 	p.del("/services/web/b")
@@ -199,38 +207,141 @@ func (d *dailyWork) drainInstances() {
 	b.until(texts("#services button"), []any{"Drain"})
 }
 
-// A drain waits for its server. Its late outcome must not replace that of a later change of the same instance,
-// even if that change fails. The test answers the page's requests itself, and holds back the servers' states.
+// resize gives the window another size.
+func (b *tab) resize(width, height int64) { b.do(chromedp.EmulateViewport(width, height)) }
+
+// untilDialogFits checks that the open dialog shows all but its preview without scrolling, on the smallest phone
+// and at a desktop.
+func (b *tab) untilDialogFits(name string) {
+	b.t.Helper()
+	for _, size := range [][2]int64{{320, 568}, {1280, 800}} {
+		b.resize(size[0], size[1])
+		b.endStep(name)
+		b.until(`((dialog) => dialog.scrollHeight <= dialog.clientHeight && [...dialog.children].every((el) => {
+		  const { top, bottom } = el.getBoundingClientRect();
+		  return top >= 0 && bottom <= innerHeight;
+		}))(document.querySelector(".confirm"))`, true)
+	}
+}
+
+// Each dialog changes only the drains that it has shown, and the row and the outcome follow later changes.
+func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
+	t.Parallel()
+	const outcome = "#services .outcome"
+	d := startDailyWork(t)
+	_, err := d.db.Register(t.Context(), "/services/web", "a", []byte("10.0.0.1:80"))
+	assert.Equal(t, nil, err)
+	b := d.logIn(d.User.Secret, 1280)
+	b.visit("#services?filter=no-check")
+	b.press("Drain")
+	b.untilSays(".confirm .warning", "This is the last instance of web")
+	b.untilDialogFits("last")
+	long := strings.Repeat("a long reason, ", 52) + "the end"
+	d.doozer("drain", "-f", "-m", long, "-host", "10.0.0.1")
+	b.press("Drain the last instance")
+	b.until(text(outcome), "/services/web/a has changed meanwhile. Nothing was written.")
+
+	b.visit("#services")
+	b.untilSays("#services .look .stored", long)
+	b.press("Undrain")
+	b.untilSays(".confirm .preview", "This ends: "+long)
+	b.untilDialogFits("undrain")
+	d.doozer("drain", "-f", "-m", "by name", "web/a")
+	b.press("Undrain the instance")
+	b.until(text(outcome), "/services/web/a has changed meanwhile. Nothing was written.")
+	listing := d.doozer("services")
+	assert.T(t, strings.Contains(listing, "by name") && strings.Contains(listing, "a long reason"), listing)
+
+	// A drain expires without a write, because its mark has a longer one.
+	b.untilSays("#services .look .stored", "by name")
+	d.doozer("drain", "-f", "-m", "brief", "-ttl", "3", "web/a")
+	b.until(texts("#services button"), []any{"Drain", "Undrain"})
+	b.until(text("#services .look .stored")+`.includes("brief")`, false)
+
+	d.doozer("undrain", "-host", "10.0.0.1")
+	b.until(texts("#services button"), []any{"Drain"})
+	b.untilSays("#services .counts", "1 with no check")
+	b.press("Drain")
+	b.press("Drain the last instance")
+	b.until(text(outcome), "/services/web/a is drained.")
+	d.doozer("undrain", "web/a")
+	b.until(text(outcome), "/services/web/a is listed.")
+}
+
+// Without quorum, an action shows that it is under way, and then names the cause of its failure.
+func TestBrowserActsWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set(ctl.Format, "1")
+	w.enqueue("/locks/db", "A")
+	w.set("/services/web/a", "h:1")
+	w.set(ctl.Links+"/services/web/a", "A")
+	node := stalled{cutOff{lone{w}}, make(chan error)}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: node})+"/#services")
+	b.until("document.body.dataset.health", "down")
+
+	const cause = "This node has no quorum: it cannot reach a majority of the members."
+	for _, c := range []struct {
+		button, action, line, progress string
+		err                            error
+	}{
+		{"Drain", "Drain the last instance", "#services .outcome", "Draining /services/web/a…", api.ErrReadonly},
+		{"End session", "End the session", "#services .notice", "Ending the session of job[A]@host…", api.ErrNoQuorum},
+	} {
+		b.press(c.button)
+		b.until(texts(".confirm .warning")+".at(-1)", cause)
+		b.untilDialogFits("quorum-" + c.button)
+		b.press(c.action)
+		b.until(text(c.line), c.progress)
+		node.results <- c.err
+		b.until(text(c.line), cause+" Nothing was written.")
+	}
+}
+
+// stalled is a node without quorum, whose linearizable reads wait for their result.
+type stalled struct {
+	cutOff
+	results chan error
+}
+
+func (n stalled) Sync(ctx context.Context) error {
+	select {
+	case err := <-n.results:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// The late outcome of a change must not replace that of a later change of the same instance, even if that
+// change fails. The test answers the page's requests itself, and holds back the answers to drains.
 func TestBrowserDropsOutdatedOutcomeOfDrain(t *testing.T) {
 	t.Parallel()
-	d := startDailyWork(t)
-	b := d.logIn(d.User.Secret, 1280)
+	b := browse(t, start(t, web.Config{Store: newWriter(t).Store}))
 	b.eval(`!!import(location.origin + "/static/drain.js").then(async ({ drainButtons }) => {
-		let react;
-		const servers = new Promise((resolve) => { react = resolve; });
+		let answer;
+		const late = new Promise((resolve) => { answer = resolve; });
 		const send = window.fetch;
 		window.fetch = async (url, options) => {
 			if (!String(url).includes("slow")) return send(url, options);
-			if (options.method === "GET") return servers.then(() => Response.json({ rev: 1, files: [] }));
-			if (options.method === "DELETE" && String(url).includes("fails")) return Response.json({ error: "OTHER", detail: "it needs force=1" }, { status: 409 });
-			return Response.json({ ended: [], kept: [] });
+			if (options.method === "POST") return late.then(() => Response.json({ rev: 1, ended: [], kept: [] }));
+			if (String(url).includes("fails")) return Response.json({ error: "REV_MISMATCH" }, { status: 412 });
+			return Response.json({ rev: 2, ended: [], kept: [] });
 		};
 
 		const last = {}, changes = [];
-		const change = (name, isMarked) => new Promise((hasSpoken) => {
-			const instance = { path: "/slow/" + name, mayDrain: true, isRegistration: true, isMarked, drains: isMarked ? [{ by: "ann" }] : [] };
-			const say = (text) => { last[name] = text; hasSpoken(); };
-			const text = isMarked ? "Undrain" : "Drain";
-			changes.push(Object.values(drainButtons(instance, [], say)).find((one) => one.text === text).act());
+		const change = (name, markRev) => new Promise((hasSpoken) => {
+			const instance = { path: "/slow/" + name, mayDrain: true, isDrainable: true, markRev, drains: markRev ? [{ by: "ann" }] : [] };
+			const say = (outcome) => { last[name] = outcome.rev ?? outcome; hasSpoken(); };
+			const text = markRev ? "Undrain" : "Drain";
+			changes.push(Object.values(drainButtons(instance, say)).find((one) => one.text === text).act());
 			document.querySelector("dialog.confirm").close("yes");
 		});
-		for (const name of ["stays", "returns", "fails"]) await change(name, false);
-		for (const name of ["returns", "fails"]) await change(name, true);
-		react();
+		for (const name of ["stays", "returns", "fails"]) await change(name, 0);
+		for (const name of ["returns", "fails"]) await change(name, 2);
+		answer();
 		await Promise.all(changes);
-		window.outcomes = Object.values(last).map((text) => text.split(",")[0]);
+		window.outcomes = Object.values(last);
 	})`)
-	b.until("window.outcomes ?? []", []any{
-		"/slow/stays is drained", "/slow/returns is not drained", "The service has changed meanwhile. Nothing was written.",
-	})
+	b.until("window.outcomes ?? []", []any{1.0, 2.0, "/slow/fails has changed meanwhile. Nothing was written."})
 }

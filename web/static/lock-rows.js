@@ -1,0 +1,125 @@
+// The rows for the locks and sessions of /v1/sessions, and the dialog that ends a session. web/session_list.go defines the types.
+
+import { confirmAction } from "./confirm.js";
+import { attempt } from "./files.js";
+import { element } from "./line.js";
+import { requestWrite } from "./resend.js";
+import { format as addressOf } from "./route.js";
+import { inUnits } from "./timeleft.js";
+import { plural } from "./value.js";
+
+/** @typedef {{count: number, paths: string[]}} LockPaths */
+/** @typedef {{session: string, label?: string, files: number, holds: LockPaths, awaits: LockPaths, version: string}} Session */
+/**
+ * @typedef {object} Place
+ * @property {string} file
+ * @property {"holder" | "waiter" | "obstacle"} role
+ * @property {number} rank
+ * @property {number} token
+ * @property {string} [session]
+ * @property {string} [label]
+ * @property {string} [value]
+ * @property {number} [age_ms]
+ * @property {boolean} [expires]
+ * @property {Session} [owner]
+ */
+/** @typedef {{path: string, limit: number, holders: number, waiters: number, obstacles: number, omitted: number, queue: Place[]}} Lock */
+/** @typedef {{look?: string, heading?: boolean, cells: object}} Row */
+/** @typedef {(text: string) => void} Say */
+
+/** The class of each column, by the column's name. */
+export const LOCK_COLUMNS = { "Lock and queue": "place", State: "look", "In the queue": "age", Value: "address", Token: "token", "": "action" };
+export const SESSION_COLUMNS = { Session: "node", Owner: "by", Holds: "holds", "Waits for": "awaits", Files: "waiting" };
+
+const LOOKS = { holder: "well", waiter: "free", obstacle: "weak" };
+
+/**
+ * Returns the address of the view that shows only one session, with its locks and instances.
+ * @param {string} session
+ */
+const addressOfSession = (session) => addressOf({ view: "services", filter: session });
+
+/**
+ * Returns a heading for a lock, and a row for each place in its queue.
+ * @param {Lock} lock
+ * @param {number} elapsed the ms since the node's answer
+ * @param {Say | null} say shows the outcome of ending a session; null if the rows are to have no button for that
+ * @returns {Row[]}
+ */
+export function rowsOfLock(lock, elapsed, say) {
+  const { path, holders, waiters, obstacles, omitted, queue } = lock;
+  const counts = [plural(holders, "holder"), plural(waiters, "waiter"), obstacles > 0 && `${plural(obstacles, "file")} in the way`];
+  const heading = { "Lock and queue": { text: path, href: addressOf({ path }) }, State: counts.filter(Boolean).join(", ") };
+  /** @type {Row[]} */
+  const rows = [{ heading: true, look: obstacles > 0 ? "weak" : "", cells: heading }];
+  for (const place of queue) {
+    const { file, role, token, session, label, value = "", age_ms: age, owner } = place;
+    const cells = {
+      "Lock and queue": session ? { text: label || session, href: addressOfSession(session) } : { text: file, href: addressOf({ path: file }) },
+      State: describeRole(place, lock),
+      "In the queue": age === undefined ? "" : inUnits(age + elapsed),
+      Value: { stored: value },
+      Token: role === "holder" ? String(token) : "",
+      "": say && owner ? { text: "End session", act: () => endHolder(path, place, owner, say) } : "",
+    };
+    rows.push({ look: LOOKS[role], cells });
+  }
+  if (omitted > 0) rows.push({ cells: { "Lock and queue": `And ${omitted.toLocaleString("en")} more. The filter finds them.` } });
+  return rows;
+}
+
+/**
+ * @param {Place} place
+ * @param {Lock} lock
+ * @returns {string}
+ */
+function describeRole({ role, rank, expires }, { limit, waiters }) {
+  if (role === "obstacle") return expires ? "is in the way until it expires" : "is in the way";
+  if (role === "waiter") return `waiter ${rank} of ${waiters}`;
+  return limit > 1 ? `holder ${rank} of ${limit}` : "holder";
+}
+
+/**
+ * @param {LockPaths} locks
+ * @returns {string}
+ */
+function listPaths({ count, paths }) {
+  return paths.join(", ") + (count > paths.length ? ` and ${(count - paths.length).toLocaleString("en")} more` : "");
+}
+
+/**
+ * Returns the row of a session.
+ * @param {Session} session
+ * @returns {Row}
+ */
+export function rowOfSession({ session, label = "", files, holds, awaits }) {
+  const name = { text: session, href: addressOfSession(session) };
+  return { cells: { Session: name, Owner: label, Holds: listPaths(holds), "Waits for": listPaths(awaits), Files: String(files) } };
+}
+
+/**
+ * Asks, and ends the session of a lock's holder, unless the session is no longer as the dialog has shown it.
+ * @param {string} lock
+ * @param {Place} place
+ * @param {Session} owner
+ * @param {Say} say
+ */
+async function endHolder(lock, { file, token }, { session, label, files, holds, awaits, version }, say) {
+  const by = label || session;
+  const preview = element("div");
+  preview.append(element("p", "", `It holds ${listPaths(holds)}.`));
+  if (awaits.count > 0) preview.append(element("p", "", `It waits for ${listPaths(awaits)}.`));
+  const details = [`Its locks and services end with it: ${plural(files, "file")} in all.`];
+  const warnings = ["The holder may still run. It loses the lock when it hears from the cluster."];
+  const when = element("select", "field");
+  when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
+  const field = element("label", "reason-field", "Pass its locks on");
+  field.append(when);
+  if (!(await confirmAction({ question: `End the session of ${by}?`, details, preview, warnings, action: "End the session", field }))) return;
+
+  say(`Ending the session of ${by}…`);
+  const query = new URLSearchParams({ revoke: when.value, place: file, token: String(token), version });
+  const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
+  const later = when.value === "1" ? " Its locks pass on within its lease and lock-delay." : "";
+  say(await attempt(`The session of ${by} has ended.${later}`, end, `The session of ${by}, which held ${lock}, has changed meanwhile. No session was ended.`));
+}

@@ -88,14 +88,15 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 			right = right && at != want.place
 			continue
 		}
-		owner, _, err := r.client.Get(ctx, ctl.Links+path, views[at].readOption(), Local())
+		owner, err := r.readOwner(ctx, path, views[at].readOption(), Local())
 		if err != nil {
 			return err
 		}
-		if !r.mayReplace(at, f.Value, string(owner)) {
+		// A file without a session is a copy, for example from a backup, or another program's own file.
+		if owner == "" && at == listed && !bytes.Equal(f.Value, r.wantedValue()) {
 			return ErrReplaced
 		}
-		right = right && at == want.place && string(owner) == r.session.name && bytes.Equal(f.Value, want.value)
+		right = right && at == want.place && owner == r.session.name && bytes.Equal(f.Value, want.value)
 	}
 
 	if isListed := right && want.place == listed; isListed != r.isListed {
@@ -106,7 +107,8 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 		return nil
 	}
 	if r.isPlain() && revs[listed] == Missing {
-		if err := r.checkSuccessor(ctx); err != nil {
+		// The file may be missing because a successor has registered, and has not been healthy yet.
+		if _, err := r.readOwner(ctx, r.paths[unlisted]); err != nil {
 			return err
 		}
 	}
@@ -124,30 +126,29 @@ func (r *Registration) writeIfUnchanged(ctx context.Context, want wantedFile, re
 	return err
 }
 
-// mayReplace reports whether the registration may overwrite an existing file. It may if one of its own
-// sessions owns the file. A file without a session is a copy, for example from a backup. That may be
-// replaced if it is below ctl.Unhealthy, or already has the registration's value.
-func (r *Registration) mayReplace(place int, value []byte, owner string) bool {
-	if owner == "" {
-		return place == unlisted || bytes.Equal(value, r.wantedValue())
+// readOwner returns the link of one of the registration's files: a session, a TTL, or "". The error is
+// ErrReplaced if the link is that of a successor.
+//
+// A recovery or a restore can bring back the file of a predecessor, which must not end the registration. Its
+// link is older than the registration's last write, or, after a restore, names a session that has ended.
+func (r *Registration) readOwner(ctx context.Context, path string, opts ...ReadOption) (string, error) {
+	link, rev, err := r.client.Get(ctx, ctl.Links+path, opts...)
+	owner := string(link)
+	if err != nil || owner == "" || slices.Contains(r.ownerNames, owner) || rev < r.writtenRev {
+		return owner, err
 	}
-	return slices.Contains(r.ownerNames, owner)
+	if session := ctl.SessionOfLink(owner); session != "" {
+		if _, rev, err := r.client.Get(ctx, ctl.Sessions+"/"+session, opts...); err != nil || rev == Missing {
+			return owner, err
+		}
+	}
+	return owner, ErrReplaced
 }
 
 func (r *Registration) wantedValue() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.value
-}
-
-// checkSuccessor returns ErrReplaced if the file was deleted because another program has registered
-// under the same id, and has not been healthy yet.
-func (r *Registration) checkSuccessor(ctx context.Context) error {
-	owner, _, err := r.client.Get(ctx, ctl.Links+r.paths[unlisted])
-	if err == nil && len(owner) > 0 && !slices.Contains(r.ownerNames, string(owner)) {
-		return ErrReplaced
-	}
-	return err
 }
 
 // writeFile writes the wanted file with the current session, if the files are not newer than revs, and
@@ -168,7 +169,10 @@ func (r *Registration) writeFile(ctx context.Context, want wantedFile, revs [pla
 		}
 	}
 	if r.isPlain() {
-		_, err := r.session.Set(ctx, r.paths[listed], revs[listed], want.value)
+		rev, err := r.session.Set(ctx, r.paths[listed], revs[listed], want.value)
+		if err == nil {
+			r.writtenRev = rev
+		}
 		return err
 	}
 	return r.commitFile(ctx, want, revs, false)
@@ -205,7 +209,10 @@ func (r *Registration) commitFile(ctx context.Context, want wantedFile, revs [pl
 	if !r.isPlain() || revs[other] == Clobber {
 		txn.Del(r.paths[other], revs[other])
 	}
-	_, err := r.client.Commit(ctx, txn)
+	rev, err := r.client.Commit(ctx, txn)
+	if err == nil {
+		r.writtenRev = rev
+	}
 
 	switch step, isRefused := FailedStep(err); {
 	case !isRefused:

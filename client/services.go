@@ -38,6 +38,7 @@ type Registration struct {
 	session     *Session // the latest session, or nil at first; only replaceSession changes it, under mu
 	ownerNames  []string // sessions that may own the file for this registration, the latest last; at most maxSent
 	sentNote    []byte   // the metadata (wantedFile.note) of the latest write that was not refused
+	writtenRev  int64    // the revision of the latest write that has succeeded
 	mark        markState
 	isListed    bool   // the latest views had the wanted file in the service's directory
 	mayBeListed bool   // the session may own the file in the service's directory
@@ -55,8 +56,8 @@ type Registration struct {
 // Register creates the file <service>/<id> with a value, such as an address, and keeps it until Close is
 // called, or until the client or the program ends. service is a directory, such as /services/web, or
 // the name of one in /services. The file stays during an outage of the cluster. If the cluster ends the
-// session, or the file is deleted, Register creates it again as soon as a node can be reached. It also keeps trying through refused logins,
-// changed rules and a full store: see [Registration.Problem].
+// session, or the file is deleted, Register creates it again as soon as a node can be reached. It also keeps
+// trying through refused logins, changed rules and a full store: see [Registration.Problem].
 //
 // The last program to register an id gets it. So a restarted program need not wait for the end of
 // its old session. The previous registration ends with [ErrReplaced]. Config.NoReplace prevents that.

@@ -216,6 +216,21 @@ func TestRegistrationKnowsWhatItWrote(t *testing.T) {
 	})
 }
 
+// A restore brings back a file outside of /services with the ended session of an earlier process. That is no
+// successor.
+func TestRegistrationReplacesFileOfEndedSession(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := startCluster(t, 1, steadyConfig())
+		c := dialClient(t, Config{}, nodes[0].Started.Addr)
+		r := registerService(t, c, "a", "new")
+		const path = "/services/web/a"
+		_, err := c.Commit(t.Context(), new(Txn).Set(path, Clobber, []byte("old")).Set(ctl.Links+path, Clobber, []byte("ended")))
+		assert.Equal(t, nil, err)
+		expectServices(t, c, "/services/web", "a new")
+		assert.Equal(t, nil, r.Problem())
+	})
+}
+
 // When a registration has ended its file is gone, even if the reason was another program. A refused value
 // does not end it.
 func TestRegistrationEndsWithItsFile(t *testing.T) {

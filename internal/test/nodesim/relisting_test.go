@@ -17,11 +17,11 @@ import (
 const relistingLease = 40 * time.Second
 
 // startServer registers an instance of the service web, in a program on one of clientHosts.
-func (r *rivals) startServer(host int, name string) *process {
+func (r *rivals) startServer(host int, name string) (*client.Registration, *process) {
 	c, _ := r.startProgram(host)
-	_, err := c.Register(r.t.Context(), "web", name, []byte(name+":80"))
+	entry, err := c.Register(r.t.Context(), "web", name, []byte(name+":80"))
 	r.must(err)
-	return r.load.processes[len(r.load.processes)-1]
+	return entry, r.load.processes[len(r.load.processes)-1]
 }
 
 // discoverWeb starts a caller of the service web. file is its saved copy, or "".
@@ -45,8 +45,9 @@ func namesIn(list []client.Instance) string {
 	return strings.Join(names, " ")
 }
 
-// The cluster loses the registrations of the servers b and c. The server c cannot reach the next cluster for
-// half a lease, and d dies in the outage. Callers never lose a, b or c, and locks wait for the whole lease.
+// The cluster loses the registrations of the servers b and c, but not that of an earlier process of b. The
+// server c cannot reach the next cluster for half a lease, and d dies in the outage. Callers never lose a, b or
+// c, and locks wait for the whole lease.
 func TestCallersKeepServersThatRun(t *testing.T) {
 	for name, c := range map[string]struct{ save, lose []step }{
 		"restore": {
@@ -70,9 +71,10 @@ func (r *rivals) keepServers(save, lose []step, saved string) {
 	_, err := r.write(ctl.Lease, relistingLease.String())
 	r.must(err)
 	r.startServer(0, "a")
-	dead := r.startServer(0, "d")
-	r.doSteps(save...)
+	_, dead := r.startServer(0, "d")
 	r.startServer(0, "b")
+	r.doSteps(save...)
+	restartedServer, _ := r.startServer(0, "b")
 	r.startServer(1, "c")
 	r.discoverWeb(saved).Close()
 
@@ -104,6 +106,7 @@ func (r *rivals) keepServers(save, lose []step, saved string) {
 
 	r.doSteps(reconnect.on(""), sleep(relistingLease))
 	r.expect(!hasLost.Load(), "a caller has lost a server that runs")
+	r.must(restartedServer.Problem())
 	for _, d := range []*client.Discovery{caller, restarted} {
 		r.must(d.Problem())
 		r.expect(!strings.Contains(namesIn(d.Active()), "d"), "a caller keeps a dead server")

@@ -106,7 +106,7 @@ func TestEndsByTheSameSignal(t *testing.T) {
 		"watch":    {"watch", "-r", "1", "/up"},
 		"exec":     {"watch", "-r", "1", "/up", "-exec", "sh", "-c", "echo up; exec sleep 600"},
 		"template": {"template", "-reload", "echo up", template, "out"},
-		"leader":   {"leader", "-follow", "/up"},
+		"leader":   {"leader", "-follow", "/e"},
 		"lock":     {"lock", "/l", "sh", "-c", "echo up; exec sleep 600"},
 		"register": {"register", "/s/$signal", "x", "sh", "-c", "echo up; exec sleep 600"},
 	} {

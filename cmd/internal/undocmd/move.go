@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/undo"
+	"github.com/ha/doozer/proto"
 )
 
 // Move moves a file or a directory, and returns a revision that has all its writes, or 0 for a dry
@@ -92,14 +94,19 @@ func (cmd *Command) previewMove(target *undo.Goal, moves []undo.Change) error {
 // not move with the files. A restricted user sees only some quotas, and no rules. Errors are ignored.
 func (cmd *Command) reportSettingsAt(ctx context.Context, path string) {
 	var quotas, rules []string
-	if st, err := cmd.Client.Status(ctx); err == nil {
-		for _, q := range st.Quotas {
-			if undo.Contains(path, q.Dir) {
-				quotas = append(quotas, q.Dir)
-			}
+	st, err := cmd.Client.Status(ctx)
+	if err != nil {
+		return
+	}
+	for _, q := range st.Quotas {
+		if undo.Contains(path, q.Dir) {
+			quotas = append(quotas, q.Dir)
 		}
 	}
-	users, _ := readUsers(ctx, cmd.Client)
+	var users []*rights.User
+	if st.Rights == proto.RightsAdmin { // the audit log would record the attempt of another user
+		users, _ = readUsers(ctx, cmd.Client)
+	}
 	for _, u := range users {
 		for _, rule := range u.Rules {
 			if undo.Contains(path, undo.PathOf(rule.Glob.String())) {

@@ -19,8 +19,8 @@ func NowFlag(fs *flag.FlagSet) *bool {
 	return fs.Bool("now", false, "free the locks of an ended session at once, although their holder may still run")
 }
 
-// RevokeSession deletes the file of a session if its revision is at most rev. The session's locks pass on
-// once their holder has had time to stop.
+// RevokeSession deletes the file of a session under the condition of client.Client.Del. The session's locks
+// pass on once their holder has had time to stop.
 func (inv *Invocation) RevokeSession(ctx context.Context, file string, rev int64) error {
 	session := path.Base(file)
 	places, err := inv.readPlaces(ctx, session)

@@ -171,6 +171,7 @@ func TestCallsOfOpenedClient(t *testing.T) {
 		}
 		c, closed := open(func(*Config) {}), open(func(*Config) {})
 		impatient := open(func(cfg *Config) { cfg.GiveUp = time.Second })
+		pinned := open(func(cfg *Config) { cfg.Pinned = true })
 		stranger := open(func(cfg *Config) { cfg.Secret = "wrong" })
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -190,6 +191,8 @@ func TestCallsOfOpenedClient(t *testing.T) {
 		calls := []func() error{
 			func() error { return errorOf(c.Set(t.Context(), "/shop/new", Missing, nil)) },
 			func() error { return errorOf(c.NewSession(t.Context())) },
+			func() error { return errorOf(pinned.Rev(t.Context())) },
+			func() error { return errorOf(pinned.Mirror(t.Context(), "/shop/**")) },
 			func() error { return errorOf(c.Watch(t.Context(), "/shop/**", 0)) },
 			func() error { return errorOf(c.WithCopy(s.saved).Mirror(t.Context(), "/shop/**")) },
 			func() error { return c.ReadAll(t.Context(), []Read{{Path: "/shop/title"}})[0].Err },

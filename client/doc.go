@@ -110,9 +110,9 @@
 //     for the exceptions.
 //
 // Contexts limit all of this. Config.GiveUp limits calls without a deadline. [Open] waits for no node.
-// [Dial] fails if no node answers. While its only address is silent, it tries until shortly before its deadline, or for
-// 5 s without one. With Config.Patient it waits for the cluster instead. A client with Config.Pinned
-// uses a single connection: when that ends, all calls and watches return [ErrLost].
+// [Dial] fails if no node answers. While its only address is silent, it tries until shortly before its
+// deadline, or for 5 s without one. With Config.Patient it waits for the cluster instead. A client with
+// Config.Pinned uses a single connection: when that ends, all calls and watches return [ErrLost].
 //
 // If several nodes refuse a request, their refusal is the answer, such as [ErrNoQuorum] or
 // [ErrReadonly]. An overloaded cluster answers ErrReadonly too, so clients must not add load by
@@ -168,8 +168,9 @@
 // is lost and most nodes refuse the secret, calls and watches return [ErrPermission] as well, which
 // then also matches [ErrUnreachable]. The client keeps trying, and Access can set another secret.
 //
-// The packages fmt and log/slog print a [Config] or a [URI] without its secrets, unless the program has set
-// them itself, and prints an unexported field of that type. The JSON of a URI keeps the secret, also as a part of a logged struct.
+// The packages fmt and log/slog print a [Config] or a [URI] without its secrets. In an unexported field, that
+// holds only for the secrets that a Config has loaded from the environment or a client file. The JSON of a
+// URI keeps the secret, also as a part of a logged struct.
 //
 // A client file has the addresses, the CA and a secret. It can be replaced while the program runs,
 // and a denied request is then repeated with the new secret: see Config.ClientFile.

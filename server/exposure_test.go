@@ -32,7 +32,7 @@ func TestExposureTellsOnlyOfFilesThatTheUserCouldCopy(t *testing.T) {
 	} {
 		got := w.user.answers(a(proto.Request_EXPOSURE).path("/").value(c.list))
 		if c.want == "" {
-			assert.Equal(t, "flags 3", strings.TrimSpace(got), c.list)
+			assert.Equal(t, "tag 7 flags 3", strings.TrimSpace(got), c.list)
 		} else {
 			require.Contains(t, got, c.want)
 		}

@@ -98,6 +98,13 @@ def check_registration(db: doozer.Client) -> None:
             pass
         time.sleep(0.05)
     expect(db.send == send, "the first attempt failed")
+
+    # A restore brings back the file of an earlier process, whose session has ended.
+    db.commit(doozer.put("/services/web/2", "10.0.0.7:80"), doozer.put("/ctl/link/services/web/2", "ended"))
+    while db.get("/services/web/2").text != "10.0.0.8:80":
+        expect(time.monotonic() < end and not registration.replaced, "a predecessor has replaced the registration")
+        time.sleep(0.05)
+
     with db.register("/services/web", "2", "10.0.0.9:80"):
         registration._session.close()
         while not registration.replaced:

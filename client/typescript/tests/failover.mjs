@@ -76,6 +76,13 @@ async function checkRegistration() {
     if (now && now.text !== owner && now.text === registration.session.name) break;
   }
   assert.equal(db.send, send, "the first attempt failed");
+
+  // A restore brings back the file of an earlier process, whose session has ended.
+  await db.commit(doozer.put("/services/web/2", "10.0.0.7:80"), doozer.put(link, "ended"));
+  for (const end = performance.now() + 60_000; (await db.get("/services/web/2")).text !== "10.0.0.8:80"; await sleep(50)) {
+    assert.ok(performance.now() < end && !registration.replaced, "a predecessor has replaced the registration");
+  }
+
   const next = await db.register("/services/web", "2", "10.0.0.9:80");
   for (const end = performance.now() + 60_000; !registration.replaced; await sleep(50)) {
     assert.ok(performance.now() < end, "the first registration does not end");

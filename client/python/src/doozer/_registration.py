@@ -226,6 +226,8 @@ class BaseRegistration:
                 continue
             # A file that no session owns can be a copy of this registration's file, as from a backup. Then its value decides.
             is_own = owner.text in self._names if owner else path != self.path or file.value == self.value
+            if not is_own and owner and await self._is_predecessor(owner):
+                break
             if not is_own:
                 log.warning("another program has registered as %s, so this registration ends", self.path)
                 self.replaced = True
@@ -241,6 +243,11 @@ class BaseRegistration:
                 return
             break
         await self._write(*unchanged)
+
+    async def _is_predecessor(self, owner: File) -> bool:
+        """Tell whether another program's link is one that a forced quorum or a restore has brought back: see doc/dev/libraries.md."""
+        has_ttl = owner.text.startswith("for ")
+        return owner.rev < self._rev or (not has_ttl and await self._read("/ctl/sess/" + owner.text) is None)
 
     async def _read(self, path: str) -> File | None:
         try:

@@ -127,13 +127,6 @@ func TestOneRuleChoosesCluster(t *testing.T) {
 	var table struct{ Cases []environmentCase }
 	assert.Equal(t, nil, json.Unmarshal([]byte(webtest.ReadFile(t, ruleTable(t, "environment"))), &table))
 	c, python := startTwoClusters(t), absolute(t, pythonTests+"chosen_cluster.py")
-	build := func(t *testing.T, folder, pkg string) (dir string) {
-		t.Helper()
-		dir = t.TempDir()
-		testenv.TrackSourcesIn(t, folder, pkg)
-		assert.Equal(t, nil, testenv.BuildProgramsIn(folder, dir, pkg))
-		return dir
-	}
 	checkAll := func(t *testing.T, program ...string) {
 		t.Helper()
 		for _, of := range table.Cases {
@@ -150,12 +143,14 @@ func TestOneRuleChoosesCluster(t *testing.T) {
 		checkAll(t, "doozer-backup", "import", "-from", "a.snap", "-glob", "/a", "-to", "PATH")
 	})
 	t.Run("doozer-etcd", func(t *testing.T) {
-		program := build(t, webtest.Repository+"/cmd/doozer-etcd", ".") + "/doozer-etcd"
+		program := buildProgram(t, webtest.Repository+"/cmd/doozer-etcd", ".") + "/doozer-etcd"
 		for _, of := range table.Cases {
 			c.checkGateway(t, of, program)
 		}
 	})
-	t.Run("go", func(t *testing.T) { checkAll(t, build(t, ".", "./testdata/chosencluster")+"/chosencluster", "PATH") })
+	t.Run("go", func(t *testing.T) {
+		checkAll(t, buildProgram(t, ".", "./testdata/chosencluster")+"/chosencluster", "PATH")
+	})
 	t.Run("python", func(t *testing.T) {
 		usePython(t)
 		checkAll(t, "python3", python, "PATH")

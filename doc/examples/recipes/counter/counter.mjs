@@ -1,4 +1,4 @@
-// Takes a number ten times per second. No two copies of this program ever get the same number.
+// Takes a number ten times per second. The copies of this program get different numbers, unless /counter is set back.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Mismatch, NotFound } from "doozer-client";
 
@@ -14,6 +14,7 @@ async function nextNumber() {
       if (why instanceof NotFound) return { text: "0", rev: 0 };
       throw why;
     });
+    if (!/^-?\d+$/.test(text.trim())) throw new SyntaxError(`/counter is no number: "${text}"`); // BigInt takes "" for 0
     const number = BigInt(text) + 1n;
     try {
       await db.set("/counter", String(number), { rev, signal });

@@ -1,4 +1,4 @@
-"""Take a number ten times per second. No two copies of this program ever get the same number."""
+"""Take a number ten times per second. The copies of this program get different numbers, unless /counter is set back."""
 
 import contextlib
 import signal

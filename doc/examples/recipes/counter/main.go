@@ -1,4 +1,4 @@
-// Counter takes a number ten times per second. No two copies of it ever get the same number.
+// Counter takes a number ten times per second. Its copies get different numbers, unless /counter is set back.
 package main
 
 import (
@@ -8,6 +8,7 @@ import (
 	"log"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -17,35 +18,31 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
 
-	for ctx.Err() == nil {
-		if err := work(ctx, c); ctx.Err() == nil {
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		switch n, err := nextNumber(ctx, c); {
+		case err == nil:
+			fmt.Println("number", n)
+		case errors.Is(err, strconv.ErrSyntax):
+			log.Fatal("/counter: ", err)
+		case ctx.Err() == nil:
 			log.Print("trying again: ", err)
 			time.Sleep(time.Second)
 		}
 	}
 }
 
-func work(ctx context.Context, c *client.Client) error {
-	for ; ; time.Sleep(100 * time.Millisecond) {
-		n, err := nextNumber(ctx, c)
-		if err != nil {
-			return err
-		}
-		fmt.Println("number", n)
-	}
-}
-
+// nextNumber adds one to the counter, and returns the result.
 func nextNumber(ctx context.Context, c *client.Client) (n int64, err error) {
 	for {
 		value, rev, err := c.Get(ctx, "/counter")
 		if err == nil && rev != client.Missing {
-			n, err = strconv.ParseInt(string(value), 10, 64)
+			n, err = strconv.ParseInt(strings.TrimSpace(string(value)), 10, 64)
 		}
 		if err != nil {
 			return 0, err

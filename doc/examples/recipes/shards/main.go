@@ -1,4 +1,4 @@
-// Shards divides eight shards evenly among the running copies of it.
+// Shards divides the shards evenly among the running copies of it.
 package main
 
 import (
@@ -7,17 +7,21 @@ import (
 	"fmt"
 	"log"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/ha/doozer/client"
 )
 
+const (
+	shards = 8
+	warmUp = 6 // seconds before a new worker gets shards; no less than the session lease
+)
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -38,7 +42,7 @@ func work(ctx context.Context, c *client.Client) error {
 	}
 	defer s.Close(ctx)
 	me := "/shards/workers/" + s.Name()
-	if _, err := s.Set(ctx, me, client.Missing, nil); err != nil {
+	if _, err := s.Set(ctx, me, client.Missing, []byte("starting")); err != nil {
 		return err
 	}
 	workers, err := c.Mirror(ctx, "/shards/workers/*")
@@ -47,11 +51,18 @@ func work(ctx context.Context, c *client.Client) error {
 	}
 	defer workers.Close()
 
-	var locks [8]*client.Lock
-	for ; workers.Err() == nil && s.Err() == nil; time.Sleep(200 * time.Millisecond) {
-		all := slices.Collect(workers.All())
+	locks := make([]*client.Lock, shards)
+	begun, isWarm := time.Now(), false
+	for ; ctx.Err() == nil && s.Err() == nil; time.Sleep(200 * time.Millisecond) {
+		if !isWarm && time.Since(begun) > warmUp*time.Second {
+			if _, err := s.Set(ctx, me, client.Clobber, nil); err != nil {
+				return err
+			}
+			isWarm = true
+		}
+		all := sharers(workers)
 		for shard, lock := range locks {
-			switch isMine := len(all) > 0 && all[shard%len(all)].Path == me; {
+			switch isMine := len(all) > 0 && all[shard%len(all)] == me; {
 			case isMine && lock == nil:
 				locks[shard], err = s.TryLock(ctx, fmt.Sprint("/shards/locks/", shard))
 			case isMine:
@@ -67,5 +78,20 @@ func work(ctx context.Context, c *client.Client) error {
 			}
 		}
 	}
-	return errors.Join(workers.Err(), s.Err())
+	return s.Err()
+}
+
+// sharers returns the paths of the workers that have warmed up, or of all workers if none has.
+func sharers(workers *client.Mirror) []string {
+	var all, warm []string
+	for f := range workers.All() {
+		all = append(all, f.Path)
+		if len(f.Value) == 0 {
+			warm = append(warm, f.Path)
+		}
+	}
+	if len(warm) == 0 {
+		return all
+	}
+	return warm
 }

@@ -1,6 +1,9 @@
-// Divides eight shards evenly among the running copies of this program.
+// Divides the shards evenly among the running copies of this program.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Locked, put } from "doozer-client";
+
+const shards = 8;
+const warmUp = 6; // seconds before a new worker gets shards; no less than the session lease
 
 const stop = new AbortController();
 const { signal } = stop;
@@ -10,13 +13,21 @@ const db = await Client.fromFile();
 /** @param {import("doozer-client").Session} session */
 async function work(session) {
   const me = `/shards/workers/${session.name}`;
-  await session.set(me, "", { signal });
+  await session.set(me, "starting", { signal });
   const workers = await db.mirror("/shards/workers/*", { signal });
   const locks = new Map();
+  const begun = performance.now();
+  let isWarm = false;
   try {
     for (; session.alive && !signal.aborted; await sleep(200)) {
-      const paths = [...workers.view.files.keys()].sort();
-      for (let shard = 0; shard < 8; shard++) {
+      if (!isWarm && performance.now() - begun > warmUp * 1000) {
+        await session.set(me, "", { signal });
+        isWarm = true;
+      }
+      const all = [...workers.view.files.values()];
+      const warm = all.filter((file) => file.text === "");
+      const paths = (warm.length > 0 ? warm : all).map((file) => file.path);
+      for (let shard = 0; shard < shards; shard++) {
         const isMine = paths[shard % paths.length] === me;
         const lock = locks.get(shard);
         if (isMine && !lock) {

@@ -7,25 +7,29 @@ import (
 	"log"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/ha/doozer/client"
 )
 
-const period = time.Second
+const (
+	period  = 1  // seconds
+	maxSkew = 60 // seconds by which the clocks of the copies may differ
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
 
 	err = c.Election("/tick/leader").Run(ctx, nil, func(ctx context.Context, l *client.Leadership) error {
-		if err := lead(ctx, c, l); ctx.Err() == nil {
+		if err := runTicks(ctx, c, l); ctx.Err() == nil {
 			log.Print("trying again: ", err)
 		}
 		return nil // Run joins the election again
@@ -35,17 +39,44 @@ func main() {
 	}
 }
 
-func lead(ctx context.Context, c *client.Client, l *client.Leadership) error {
-	value, _, err := c.Get(ctx, "/tick/last")
-	last, _ := strconv.ParseInt(string(value), 10, 64) // 0 before the first tick
-	for ; err == nil && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		if tick := time.Now().UnixNano() / int64(period); tick > last {
-			record := new(client.Txn).Set("/tick/last", client.Clobber, fmt.Append(nil, tick))
-			if _, err = c.Commit(ctx, l.Check(record)); err == nil {
-				last = tick
-				fmt.Println("tick", tick) // the job
-			}
-		}
+// runTicks runs the job in each period, until the leadership ends.
+func runTicks(ctx context.Context, c *client.Client, l *client.Leadership) error {
+	last, err := readRecord(ctx, c)
+	if err != nil {
+		return err
 	}
-	return err
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		now := time.Now().Unix()
+		isDue := now/period > last/period
+		if !isDue && last <= now+maxSkew {
+			continue
+		}
+		record := new(client.Txn).Set("/tick/last", client.Clobber, fmt.Append(nil, now))
+		if _, err := c.Commit(ctx, l.Check(record)); err != nil {
+			return err
+		}
+		if isDue {
+			fmt.Println("tick", now-now%period) // the job
+		} else {
+			log.Printf("/tick/last was %d s in the future: check the clocks", last-now)
+		}
+		last = now
+	}
+	return ctx.Err()
+}
+
+// readRecord returns the Unix time of the latest run, or 0.
+func readRecord(ctx context.Context, c *client.Client) (int64, error) {
+	value, rev, err := c.Get(ctx, "/tick/last")
+	if err != nil || rev == client.Missing {
+		return 0, err
+	}
+	last, err := strconv.ParseInt(strings.TrimSpace(string(value)), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("/tick/last: %w", err)
+	}
+	if last < 1e9 { // a small number counts periods
+		last *= period
+	}
+	return last, nil
 }

@@ -2,44 +2,44 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, NotFound, put } from "doozer-client";
 
-const period = 1000; // milliseconds
+const period = 1; // seconds
+const maxSkew = 60; // seconds by which the clocks of the copies may differ
 
 const stop = new AbortController();
-const { signal } = stop;
 for (const name of ["SIGTERM", "SIGINT"]) process.once(name, () => stop.abort());
 const db = await Client.fromFile();
 
-/** @param {import("doozer-client").Session} session */
-async function lead(session) {
-  const leader = await session.campaign("/tick/leader", "", { signal });
-  let last = 0;
+/** Returns the Unix time of the latest run, or 0. */
+async function readRecord() {
   try {
-    last = Number((await db.get("/tick/last", { signal })).text);
+    const last = Number(BigInt((await db.get("/tick/last")).text)); // BigInt throws if the text is no number
+    return last < 1e9 ? last * period : last; // a small number counts periods
   } catch (why) {
-    if (!(why instanceof NotFound)) throw why;
-  }
-  for (; leader.held && !signal.aborted; await sleep(100)) {
-    const tick = Math.floor(Date.now() / period);
-    if (tick > last) {
-      await db.commit(leader.check, put("/tick/last", String(tick)), { signal });
-      last = tick;
-      console.log(`tick ${tick}`); // the job
-    }
+    if (why instanceof NotFound) return 0;
+    throw why;
   }
 }
 
-while (!signal.aborted) {
-  let session;
+/** Runs the job in each period, until the leadership ends. @param {import("doozer-client").Leadership} leadership */
+async function runTicks(leadership) {
   try {
-    session = await db.session({ signal });
-    await lead(session);
+    for (let last = await readRecord(); leadership.held; await sleep(100)) {
+      const now = Math.floor(Date.now() / 1000);
+      const isDue = Math.floor(now / period) > Math.floor(last / period);
+      if (!isDue && last <= now + maxSkew) continue;
+      await db.commit(leadership.check, put("/tick/last", String(now)));
+      if (isDue) {
+        console.log(`tick ${now - (now % period)}`); // the job
+      } else {
+        console.error(`/tick/last was ${last - now} s in the future: check the clocks`);
+      }
+      last = now;
+    }
   } catch (why) {
-    if (signal.aborted) break;
     if (!(why instanceof DoozerError)) throw why;
-    console.error("trying again:", why.message);
-    await sleep(1000);
-  } finally {
-    await session?.close();
+    console.error("trying again:", why.message); // lead joins the election again
   }
 }
+
+await db.lead("/tick/leader", runTicks, { signal: stop.signal });
 await db.close();

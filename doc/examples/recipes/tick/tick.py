@@ -2,28 +2,46 @@
 
 import signal
 import sys
+import threading
 import time
 
 import doozer
 
 PERIOD = 1  # seconds
+MAX_SKEW = 60  # seconds by which the clocks of the copies may differ
 
-for stop in (signal.SIGTERM, signal.SIGINT):
-    signal.signal(stop, lambda *_: sys.exit())
+stop = threading.Event()
+for number in (signal.SIGTERM, signal.SIGINT):
+    signal.signal(number, lambda *_: stop.set())
 db = doozer.Client.from_file()
-while True:
+
+
+def read_record() -> int:
+    """Return the Unix time of the latest run, or 0."""
     try:
-        with db.session() as session, session.campaign("/tick/leader", "") as leader:
-            try:
-                last = int(db.get("/tick/last").text)
-            except doozer.NotFound:
-                last = 0
-            while not leader.wait_lost(0.1):
-                tick = int(time.time() // PERIOD)
-                if tick > last:
-                    db.commit(leader.check, doozer.put("/tick/last", str(tick)))
-                    last = tick
-                    print("tick", tick, flush=True)  # the job
+        last = int(db.get("/tick/last").text)
+    except doozer.NotFound:
+        return 0
+    return last * PERIOD if last < 10**9 else last  # a small number counts periods
+
+
+def run_ticks(leadership: doozer.Lock) -> None:
+    """Run the job in each period, until the leadership ends."""
+    try:
+        last = read_record()
+        while not leadership.wait_lost(0.1):
+            now = int(time.time())
+            is_due = now // PERIOD > last // PERIOD
+            if not is_due and last <= now + MAX_SKEW:
+                continue
+            db.commit(leadership.check, doozer.put("/tick/last", str(now)))
+            if is_due:
+                print("tick", now - now % PERIOD, flush=True)  # the job
+            else:
+                print(f"/tick/last was {last - now} s in the future: check the clocks", file=sys.stderr)
+            last = now
     except doozer.DoozerError as why:
-        print("trying again:", why, file=sys.stderr)
-        time.sleep(1)
+        print("trying again:", why, file=sys.stderr)  # lead joins the election again
+
+
+db.lead("/tick/leader", run_ticks, stop=stop)

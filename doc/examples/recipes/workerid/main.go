@@ -1,4 +1,4 @@
-// Workerid holds the lowest id from 0 to 1023 that no other running copy of it has.
+// Workerid holds the lowest id that no other running copy of it has.
 package main
 
 import (
@@ -13,10 +13,12 @@ import (
 	"github.com/ha/doozer/client"
 )
 
+const ids = 1024 // how many there are, from 0 on
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -36,7 +38,7 @@ func work(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	defer s.Close(ctx)
-	for id := range 1024 {
+	for id := range ids {
 		lock, err := s.TryLock(ctx, fmt.Sprint("/ids/", id))
 		if errors.Is(err, client.ErrLocked) {
 			continue

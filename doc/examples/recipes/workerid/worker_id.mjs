@@ -1,6 +1,8 @@
-// Holds the lowest id from 0 to 1023 that no other running copy of this program has.
+// Holds the lowest id that no other running copy of this program has.
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, DoozerError, Locked } from "doozer-client";
+
+const ids = 1024; // how many there are, from 0 on
 
 const stop = new AbortController();
 const { signal } = stop;
@@ -9,7 +11,7 @@ const db = await Client.fromFile();
 
 /** @param {import("doozer-client").Session} session */
 async function work(session) {
-  for (let id = 0; id < 1024 && !signal.aborted; id++) {
+  for (let id = 0; id < ids && !signal.aborted; id++) {
     const lock = await session.lock(`/ids/${id}`, { timeout: 0, signal }).catch((why) => {
       if (!(why instanceof Locked)) throw why;
     });

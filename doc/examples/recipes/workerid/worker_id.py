@@ -1,4 +1,4 @@
-"""Hold the lowest id from 0 to 1023 that no other running copy of this program has."""
+"""Hold the lowest id that no other running copy of this program has."""
 
 import contextlib
 import signal
@@ -7,13 +7,15 @@ import time
 
 import doozer
 
+IDS = 1024  # how many there are, from 0 on
+
 for stop in (signal.SIGTERM, signal.SIGINT):
     signal.signal(stop, lambda *_: sys.exit())
 db = doozer.Client.from_file()
 while True:
     try:
         with db.session() as session:
-            for worker_id in range(1024):
+            for worker_id in range(IDS):
                 with contextlib.suppress(doozer.Locked), session.lock(f"/ids/{worker_id}", timeout=0) as lock:
                     while not lock.wait_lost(0.1):
                         print("id", worker_id, "token", lock.token, flush=True)  # the work

@@ -22,19 +22,19 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := client.DialEnv(ctx)
+	c, err := client.OpenEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	api, err := c.Discover(ctx, "/services/api")
+	api, err := c.Discover(ctx, "api")
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer api.Close()
 
 	servers := manual.NewBuilderWithScheme("doozer")
-	servers.InitialState(stateOf(api.Instances()))
+	servers.InitialState(stateOf(api.Active()))
 	conn, err := grpc.NewClient("doozer:///api", grpc.WithResolvers(servers),
 		grpc.WithDefaultServiceConfig(`{"loadBalancingConfig": [{"round_robin": {}}]}`),
 		grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -43,12 +43,8 @@ func main() {
 	}
 	defer conn.Close()
 	go func() {
-		for instances, err := range api.Updates(ctx) {
-			if err == nil {
-				servers.UpdateState(stateOf(instances))
-			} else if ctx.Err() == nil {
-				log.Print("keeping the last list of servers: ", err)
-			}
+		for range api.Updates(ctx) {
+			servers.UpdateState(stateOf(api.Active()))
 		}
 	}()
 
@@ -66,9 +62,7 @@ func main() {
 
 func stateOf(instances []client.Instance) (state resolver.State) {
 	for _, in := range instances {
-		if !in.Standby {
-			state.Addresses = append(state.Addresses, resolver.Address{Addr: in.Address})
-		}
+		state.Addresses = append(state.Addresses, resolver.Address{Addr: in.Address})
 	}
 	return state
 }

@@ -26,9 +26,6 @@ var (
 
 	// hiddenComment matches a comment for tests or generators, on its own line or within one.
 	hiddenComment = regexp.MustCompile(`(?m)^<!--.*-->\n| <!--.*?-->`)
-
-	// foldTag matches the beginning or the end of a part that a browser folds. The group is its title.
-	foldTag = regexp.MustCompile(`(?m)^(?:<details><summary>(.*)</summary>|\n</details>)$`)
 )
 
 // page is a page of the manual. path is relative to the repository's root.
@@ -127,10 +124,9 @@ func wrapProse(page string, width int) string {
 	return b.String()
 }
 
-// visibleText returns a page without the HTML that a browser hides: comments, the old anchors of
-// renamed headings, and the tags of folded parts.
+// visibleText returns a page without the HTML that a browser hides: comments, and the old anchors of
+// renamed headings.
 func visibleText(page string) string {
-	page = foldTag.ReplaceAllString(page, "$1")
 	return hiddenComment.ReplaceAllString(renamedHeading.ReplaceAllString(page, "$1"), "")
 }
 

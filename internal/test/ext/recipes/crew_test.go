@@ -2,6 +2,7 @@
 package recipes
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,11 +26,12 @@ func TestMain(m *testing.M) { os.Exit(webtest.Run(m)) }
 
 func TestTrackPrograms(t *testing.T) { webtest.TrackPrograms(t) }
 
-// buildGo builds a program, and returns its path.
-func buildGo(t *testing.T, folder string) string {
+// buildGo builds the program in a folder, or else the given files in that folder's module. It returns the
+// program's path.
+func buildGo(t *testing.T, folder string, files ...string) string {
 	webtest.TrackFolder(t, folder)
 	program := filepath.Join(t.TempDir(), filepath.Base(folder))
-	out, err := exec.Command("go", "build", "-C", folder, "-buildvcs=false", "-o", program).CombinedOutput()
+	out, err := exec.Command("go", append([]string{"build", "-C", folder, "-buildvcs=false", "-o", program}, files...)...).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	return program
 }
@@ -51,6 +53,14 @@ func (w *worker) lines(from int) (all [][]string) {
 	return all
 }
 
+// column returns one word of each of these lines.
+func (w *worker) column(from, word int) (all []string) {
+	for _, words := range w.lines(from) {
+		all = append(all, words[word])
+	}
+	return all
+}
+
 // A crew is the workers of one recipe, on a secure cluster of their own.
 type crew struct {
 	t         *testing.T
@@ -60,8 +70,8 @@ type crew struct {
 }
 
 // newCrew starts a cluster, whose user has only one rule.
-func newCrew(t *testing.T, rule string) *crew {
-	cluster := testcluster.ForTest(t, testcluster.Config{Rights: []string{rule}})
+func newCrew(t *testing.T, members int, rule string) *crew {
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: members, Rights: []string{rule}})
 	c := &crew{t: t, cluster: cluster, admin: require.Value(cluster.Admin.Dial(t.Context()))(t)}
 	t.Cleanup(func() {
 		c.admin.Close()
@@ -74,13 +84,14 @@ func newCrew(t *testing.T, rule string) *crew {
 	return c
 }
 
-func (c *crew) start(command []string) {
+func (c *crew) start(command []string) *worker {
 	cmd := exec.Command(command[0], command[1:]...)
 	python := require.Value(filepath.Abs(webtest.Repository + "/client/python/src"))(c.t)
 	cmd.Env = slices.Concat(os.Environ(), c.cluster.User.Env(), []string{"PYTHONPATH=" + python, "PYTHONDONTWRITEBYTECODE=1"})
 	name := fmt.Sprint(filepath.Base(command[len(command)-1]), " ", len(c.all))
 	w := &worker{Process: require.Value(testcluster.Start(name, cmd))(c.t), command: command}
 	c.all, c.live = append(c.all, w), append(c.live, w)
+	return w
 }
 
 // terminateOldest ends a worker by a signal, even if it is stopped. It must exit cleanly, and close its
@@ -123,6 +134,30 @@ func (c *crew) files(glob string) []client.File {
 		return nil
 	})
 	return found
+}
+
+// paths returns the paths of the files that match a glob.
+func (c *crew) paths(glob string) (all []string) {
+	for _, f := range c.files(glob) {
+		all = append(all, f.Path)
+	}
+	return all
+}
+
+// fillQuota gives a directory a quota, and writes files to the directory filler until not even an empty one
+// fits. Their names begin with a letter.
+func (c *crew) fillQuota(dir, filler string) {
+	c.set("/ctl/quota"+dir, "20kB")
+	for i, size := 0, 2000; ; i++ {
+		_, err := c.admin.Set(c.t.Context(), fmt.Sprint(filler, "/f", i), client.Missing, make([]byte, size))
+		if !errors.Is(err, client.ErrQuota) {
+			assert.Equal(c.t, nil, err)
+		} else if size == 0 {
+			return
+		} else {
+			size /= 4
+		}
+	}
 }
 
 // sessionsOf returns the names of a worker's sessions. Their labels have the id of the process.

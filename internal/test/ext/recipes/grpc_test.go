@@ -62,7 +62,7 @@ func awaitAnswersFrom(c *crew, servers ...*apiServer) {
 // The clients call all active servers, and the standby only when those are gone.
 func TestGRPCClientFollowsService(t *testing.T) {
 	t.Parallel()
-	command, c := []string{buildGo(t, "grpcclient")}, newCrew(t, "read /services/api/**")
+	command, c := []string{buildGo(t, "grpcclient")}, newCrew(t, 3, "read /services/api/**")
 	a, standby := startServer(c, "a", 0), startServer(c, "standby", 10)
 	for range 3 {
 		c.start(command)

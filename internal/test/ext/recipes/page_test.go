@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,16 +18,23 @@ import (
 
 const page = webtest.Repository + "/doc/recipes.md"
 
-func TestPageHasWholePrograms(t *testing.T) {
+// The page links each program, and its code is taken from them.
+func TestPageShowsAndLinksPrograms(t *testing.T) {
 	text := webtest.ReadFile(t, page)
 	files := require.Value(filepath.Glob(webtest.Repository + "/" + examples + "*/*.*"))(t)
-	files = append(files, "grpcclient/main.go")
+	files = append(files, webtest.Repository+"/internal/test/ext/recipes/grpcclient/main.go")
+	indent, programs := regexp.MustCompile(`(?m)^[ \t]+`), ""
 	for _, file := range files {
-		if !strings.Contains(text, "\n"+webtest.ReadFile(t, file)+"```\n") {
-			t.Errorf("doc/recipes.md differs from %s", file)
+		require.Contains(t, text, "]("+require.Value(filepath.Rel(filepath.Dir(page), file))(t)+")")
+		programs += webtest.ReadFile(t, file)
+	}
+	blocks := regexp.MustCompile("(?s)```(?:python|go)(\n.*?)```").FindAllStringSubmatch(text, -1)
+	assert.Equal(t, strings.Count(text, "](examples/recipes/")/len(languages)+1, len(blocks))
+	for _, block := range blocks {
+		if !strings.Contains(indent.ReplaceAllString(programs, ""), indent.ReplaceAllString(block[1], "")) {
+			t.Errorf("no program has this code of doc/recipes.md:%s", block[1])
 		}
 	}
-	assert.Equal(t, len(files), strings.Count(text, "<details>"))
 }
 
 // The page's three ways to escape a name give the same valid name.

@@ -14,10 +14,8 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/test/ext/webtest"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/require"
-	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 const examples = "doc/examples/recipes/"
@@ -25,7 +23,9 @@ const examples = "doc/examples/recipes/"
 // A recipe is what the test knows about the programs in one folder of examples.
 type recipe struct {
 	folder, script, python string
-	rule                   string // the only permission of the workers
+	rule                   string  // the only permission of the workers
+	quota                  string  // if not empty, the quota of this directory is full once the first workers have started
+	variant                variant // of the programs in TestRecipes
 
 	catch   func(c *crew)       // if not nil, it stops the oldest worker in the middle of its work
 	settled func(c *crew) error // nil if the live workers have made progress since crew.mark
@@ -35,25 +35,23 @@ type recipe struct {
 // Three workers in three languages share the work. Each of them is replaced after SIGTERM, and again after
 // SIGKILL. The first workers have a lease that outlasts the test, so only a release lets a successor in.
 func TestRecipes(t *testing.T) {
-	testenv.NeedsTool(t, "python3", "node")
-	webtest.TrackFolder(t, webtest.Repository+"/client")
+	t.Parallel()
 	for _, r := range []recipe{tickRecipe(), queueRecipe(), counterRecipe(), idRecipe(), shardsRecipe()} {
-		commands := r.build(t)
 		t.Run(r.folder, func(t *testing.T) {
 			t.Parallel()
-			r.run(newCrew(t, r.rule), commands)
+			commands := r.build(t, r.variant)
+			r.run(newCrew(t, 3, r.rule), commands)
 		})
 	}
 }
 
 // A worker without jobs sends no request that would fail, so it has to check its session.
 func TestIdleQueueWorkersReplaceLostSessions(t *testing.T) {
-	testenv.NeedsTool(t, "python3", "node")
-	webtest.TrackFolder(t, webtest.Repository+"/client")
+	t.Parallel()
 	r := queueRecipe()
-	c := newCrew(t, r.rule)
+	c := newCrew(t, 3, r.rule)
 	c.set(ctl.Lease, "4s")
-	for _, command := range r.build(t) {
+	for _, command := range r.build(t, variant{}) {
 		c.start(command)
 	}
 	for _, w := range c.live {
@@ -64,16 +62,6 @@ func TestIdleQueueWorkersReplaceLostSessions(t *testing.T) {
 		})
 		require.Value(c.admin.Commit(t.Context(), new(client.Txn).Del(ctl.Sessions+"/"+lost[0], client.Clobber)))(t)
 		poll.Until(t, w.Name+" has a new session", func() bool { return len(c.sessionsOf(w)) > 0 })
-	}
-}
-
-// build returns the commands that run the recipe in Go, Python and JavaScript.
-func (r recipe) build(t *testing.T) [][]string {
-	folder := webtest.Repository + "/" + examples + r.folder
-	return [][]string{
-		{buildGo(t, folder)},
-		{"python3", folder + "/" + r.python},
-		{"node", webtest.BundleTypeScript(t, "../../"+examples+r.folder+"/"+r.script) + "/" + r.script},
 	}
 }
 
@@ -97,6 +85,9 @@ func (r recipe) run(c *crew, commands [][]string) {
 	c.set(ctl.Lease, "1h")
 	for _, command := range commands {
 		startAndSettle(command, "a start")
+	}
+	if r.quota != "" {
+		c.fillQuota(r.quota, r.quota+"/filler")
 	}
 	c.set(ctl.Lease, "4s")
 	replaceAll("SIGTERM", func() {
@@ -203,10 +194,10 @@ func queueRecipe() recipe {
 			for _, f := range done {
 				assert.Equal(c.t, []any{int64(1), fmt.Sprintf("ff%x", path.Base(f.Path))}, []any{f.Writes, string(f.Value)})
 			}
-			runs, interruptions := 0, 0
+			runs, interruptions := 0, len(languages) // by SIGKILL
 			for _, w := range c.all {
 				runs += len(w.lines(0))
-				interruptions += 1 + strings.Count(w.Stderr.String(), "trying again")
+				interruptions += strings.Count(w.Stderr.String(), "has failed")
 			}
 			assert.T(c.t, jobs <= runs && runs <= jobs+interruptions, jobs, runs, interruptions)
 		},
@@ -217,7 +208,7 @@ func queueRecipe() recipe {
 // SIGTERM has freed.
 func idRecipe() recipe {
 	return recipe{
-		folder: "workerid", python: "worker_id.py", script: "worker_id.mjs", rule: "write /ids/**",
+		folder: "workerid", python: "worker_id.py", script: "worker_id.mjs", rule: "write /ids/**", quota: "/ids",
 		settled: func(c *crew) error {
 			if err := allHavePrinted(c); err != nil {
 				return err
@@ -253,7 +244,8 @@ func idRecipe() recipe {
 func shardsRecipe() recipe {
 	var history *client.Watch
 	return recipe{
-		folder: "shards", python: "shards.py", script: "shards.mjs", rule: "write /shards/**",
+		folder: "shards", python: "shards.py", script: "shards.mjs", rule: "write /shards/**", quota: "/shards",
+		variant: shardsVariant, // with a short warm-up
 		settled: func(c *crew) error {
 			if history == nil {
 				history = require.Value(c.admin.Watch(c.t.Context(), "/shards/**", c.files(ctl.Lease)[0].Rev))(c.t)

@@ -55,6 +55,9 @@ var partsFor = [purposes]int64{ForNote: 1, ForSession: 3, ForInstance: 4}
 
 // How many parts of their reserve the files outside of /ctl may use.
 const (
+	// newDirParts is for a move that adds only its new directories, as a queue's first result does. It is
+	// below lockParts, so that such moves cannot keep locks out.
+	newDirParts = 1
 	// lockParts is for locks, registrations and other small files of sessions. It is below the parts for
 	// sessions, so that programs can restart after a flood of such files.
 	lockParts = 2
@@ -160,6 +163,7 @@ func (v View) hasInstance(path string) bool {
 // demand is the sum of the growths under one limit.
 type demand struct {
 	data         int64 // the change in the weight of data; negative if it shrinks
+	newDirs      int64 // the part of data that is the weight of new directories
 	enlargesData bool  // a file or directory of data grows, or is new
 	deletesData  bool
 	parts        int64 // how many parts of the reserve the data may use
@@ -182,6 +186,9 @@ func demandUnder(dir string, grows []growth) demand {
 		switch {
 		case g.purpose == ForData:
 			d.data += g.more
+			if g.isDir {
+				d.newDirs += g.more
+			}
 			d.enlargesData, d.deletesData = d.enlargesData || g.more > 0, d.deletesData || g.isDeletion
 		case g.more > 0:
 			d.other, d.purpose = d.other+g.more, min(d.purpose, g.purpose)
@@ -220,6 +227,8 @@ func (l limit) claimData(d demand) Claim {
 	c := Claim{Charge: Charge{l.Quota, max(d.data, 0)}, For: ForData}
 	if d.data <= 0 {
 		d.parts = moveParts
+	} else if d.data <= min(d.newDirs, maxNote) {
+		d.parts = max(d.parts, newDirParts)
 	}
 	l.Used, l.overhead = l.Used-d.otherFreed, l.overhead-d.otherFreed
 	switch {

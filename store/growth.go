@@ -63,6 +63,7 @@ type growth struct {
 	purpose    Purpose
 	more       int64 // negative if the file shrinks
 	isDeletion bool
+	isDir      bool
 	owner      []byte // the new value of a link: a session's name, or a TTL
 }
 
@@ -113,7 +114,7 @@ func (v View) appendNewDirs(list []growth, file growth, known map[string]bool) (
 			known = make(map[string]bool)
 		}
 		known[dir] = true
-		g := growth{path: dir, purpose: file.purpose, more: WeightOf(dir, nil, nil)}
+		g := growth{path: dir, purpose: file.purpose, more: WeightOf(dir, nil, nil), isDir: true}
 		if g.described, _ = ctl.Described(dir); g.purpose == ForData && isOverhead(dir) {
 			g.purpose = ForInstance // ctl.Links itself
 		}

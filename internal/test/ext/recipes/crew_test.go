@@ -144,19 +144,16 @@ func (c *crew) paths(glob string) (all []string) {
 	return all
 }
 
-// fillQuota gives a directory a quota, and writes files to the directory filler until not even an empty one
-// fits. Their names begin with a letter.
+// fillQuota gives a directory a quota, and writes small files to the directory filler until one is refused.
+// Their names begin with a letter.
 func (c *crew) fillQuota(dir, filler string) {
-	c.set("/ctl/quota"+dir, "20kB")
-	for i, size := 0, 2000; ; i++ {
-		_, err := c.admin.Set(c.t.Context(), fmt.Sprint(filler, "/f", i), client.Missing, make([]byte, size))
-		if !errors.Is(err, client.ErrQuota) {
-			assert.Equal(c.t, nil, err)
-		} else if size == 0 {
+	c.set("/ctl/quota"+dir, "12kB")
+	for i := 0; ; i++ {
+		_, err := c.admin.Set(c.t.Context(), fmt.Sprint(filler, "/f", i), client.Missing, []byte("small"))
+		if errors.Is(err, client.ErrQuota) {
 			return
-		} else {
-			size /= 4
 		}
+		assert.Equal(c.t, nil, err)
 	}
 }
 

@@ -38,6 +38,7 @@ func TestTickAfterNewPeriodsAndWrongClocks(t *testing.T) {
 			{name: "a record that counts shorter periods", record: fmt.Sprint(midnight / minute), period: hour, clock: []int{3*hour + 5, 4 * hour}, ticks: []int{4 * hour}, warns: true},
 		} {
 			if run.record != "" {
+				c.set("/ctl/quota/tick", "1MB") // a time is longer than this record
 				c.set("/tick/last", run.record)
 			}
 			var clock, want []string
@@ -91,7 +92,8 @@ func TestQueueKeepsOrderAndFinishesItsJob(t *testing.T) {
 	})
 }
 
-// The producer has filled the quota. The first job fails, and the result of the second does not fit.
+// The producer has filled the quota. The first job fails, and the result of the second does not fit. The other
+// jobs are so small that no single one makes room for the directory of the results.
 func TestFullQueueDrainsPastFailingJobs(t *testing.T) {
 	queueRecipe().inEachLanguage(t, queueVariant, func(c *crew, command []string) {
 		c.set("/queue/jobs/0", "fail")

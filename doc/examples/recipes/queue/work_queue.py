@@ -1,5 +1,6 @@
 """Work on the jobs in /queue/jobs, and write their results to /queue/done."""
 
+import logging
 import signal
 import sys
 import threading
@@ -13,6 +14,7 @@ stop = threading.Event()  # a signal does not interrupt a job
 for number in (signal.SIGTERM, signal.SIGINT):
     signal.signal(number, lambda *_: stop.set())
 db = doozer.Client.from_file()
+logger = logging.getLogger("queue")
 
 
 def run_job(session: doozer.Session, path: str) -> bool:
@@ -39,8 +41,8 @@ def run_first_job(session: doozer.Session, jobs: doozer.Mirror, failed: dict[tup
         try:
             if path in jobs.view and (path, job.rev) not in failed and run_job(session, path):
                 return True
-        except Exception as why:
-            print(path, "has failed:", why, file=sys.stderr)
+        except Exception:
+            logger.exception("%s has failed", path)
             failed[path, job.rev] = time.monotonic()  # a rewritten job counts as a new one
             return True
     return False

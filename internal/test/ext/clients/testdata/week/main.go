@@ -57,7 +57,9 @@ func run(ctx context.Context, name, addr string, elections []string) error {
 		}))
 	}()
 	for _, election := range elections {
-		go func() { failed <- c.Election("/shop/leaders/"+election).Run(ctx, []byte(name), work(c, name, election)) }()
+		go func() {
+			failed <- c.Election("/shop/leaders/"+election).Run(ctx, []byte(name), work(c, name, election))
+		}()
 	}
 	select {
 	case err = <-failed:

@@ -35,7 +35,8 @@ func TestOrdinaryWeek(t *testing.T) {
 		allow allowance // until the services are right again
 	}{
 		{"a first start in an outage", w.startWithoutCopies, allowance{shortList: true}},
-		{"a start after a power cut", w.startFromCopies, allowance{}},
+		// The session of a killed service can expire before its successor has registered.
+		{"a start after a power cut", w.startFromCopies, allowance{shortList: true}},
 		{"a late client file", w.rotateLate, allowance{shortList: true}},
 		{"a rule against their paths", func() { w.forbidAndUndo("/config/**", "/services/**", "/shop/leaders/**") }, allowance{denial: true}},
 		// A user who may write nothing cannot renew sessions.
@@ -81,7 +82,9 @@ func (w *week) startFromCopies() {
 	w.killShops()
 
 	w.startShops()
-	w.awaitAnswers("it serves from its copies", func(a shopAnswer) bool { return a.Greeting == w.greeting && a.Stale })
+	w.awaitAnswers("it serves from its copies", func(a shopAnswer) bool {
+		return a.Greeting == w.greeting && a.Stale && a.hasAllServers()
+	})
 	w.startRequests()
 	w.startNodes()
 }

@@ -62,7 +62,7 @@ def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Calla
 
     def await_end() -> str:
         until(lambda: own["server"].state == "ended")
-        return "replaced" if own["server"].replaced else own["server"].problem and "refused"
+        return "replaced" if own["server"].replaced else ""
 
     def close() -> None:
         for name in own.keys() - {"office", "other"}:
@@ -91,6 +91,7 @@ def calls_of(file: str, folder: str, copy: str, timeout: str) -> dict[str, Calla
         "register-background": lambda: register(background=True),
         "state": lambda: own["server"].state,
         "await-alive": lambda: until(lambda: own["server"].state == "alive"),
+        "await-refusal": lambda: until(lambda: getattr(own["server"].problem, "code", "") == "ISDIR"),
         "await-end": await_end,
         "drain": lambda: own["server"].drain(3600),
         "close": close,

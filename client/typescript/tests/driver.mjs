@@ -64,7 +64,8 @@ async function callsOf({ file, dir, copy, timeout }) {
     "register-background": () => register(undefined, { background: true }),
     state: () => own.server.state,
     "await-alive": () => until(() => own.server.state === "alive"),
-    "await-end": () => until(() => own.server.state === "ended").then(() => (own.server.replaced ? "replaced" : own.server.problem && "refused")),
+    "await-refusal": () => until(() => own.server.problem?.code === "ISDIR"),
+    "await-end": () => until(() => own.server.state === "ended").then(() => (own.server.replaced ? "replaced" : "")),
     drain: () => own.server.drain(3_600_000),
     close: () => Promise.all([leaders.return(), own.watch?.return(), own.mirror?.close(), own.session?.close(), own.server?.close()]),
   };

@@ -238,9 +238,10 @@ func (d *goDriver) callRegistration(call string) (result string, err error) {
 		result = string(d.registration.State())
 	case "await-alive":
 		err = d.await(func() error { return unless(d.registration.State() == client.SessionAlive, "not alive") })
+	case "await-refusal":
+		err = d.await(func() error { return unless(errors.Is(d.registration.Problem(), client.ErrIsDir), "not refused") })
 	case "await-end":
 		err = d.awaitClosed(d.registration.Done())
-		result = "refused"
 		if errors.Is(d.registration.Err(), client.ErrReplaced) {
 			result = "replaced"
 		}

@@ -115,7 +115,8 @@ func faultCases() []faultCase {
 		{name: "registration/no room for a mark", steps: steps{
 			blockMark, call("register", ""), deleteFile("server"), awaitFiles("server", "me")}},
 		{name: "registration/refused in the background", steps: steps{
-			blockServerPath, call("register-background", ""), call("await-end", "refused")}},
+			blockServerPath, call("register-background", ""), call("await-refusal", ""), call("state", "in doubt"),
+			deleteFile("server/file"), awaitFiles("server", "me"), call("await-alive", "")}},
 
 		{name: "outage/start", steps: steps{
 			refuseConnections, call("register-background", ""), call("state", "in doubt"), awaitRefused(""),

@@ -62,7 +62,8 @@ type shopAnswer struct {
 }
 
 func (a shopAnswer) hasAllServers() bool {
-	return slices.Equal(a.Servers, shopNames()) && a.Picked != ""
+	isMissing := func(name string) bool { return !slices.Contains(a.Servers, name) }
+	return !slices.ContainsFunc(shopNames(), isMissing) && a.Picked != ""
 }
 
 // allowance says what an answer may lack during an event.
@@ -146,15 +147,20 @@ func (w *week) run(program string, args ...string) {
 	assert.Equal(w.t, nil, err, cmd, string(out))
 }
 
-// setGreeting changes the services' setting. It repeats the write, whose answer a stall can cost.
+// setGreeting changes the services' setting.
 func (w *week) setGreeting(greeting string) {
+	w.set("/config/shop/greeting", greeting)
+	w.greeting = greeting
+}
+
+// set writes a file. It repeats the write, whose answer a stall can cost.
+func (w *week) set(path, value string) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), weekLimit)
 	defer cancel()
-	poll.Limit(weekLimit).UntilNil(w.t, "the setting is written", func() error {
-		_, err := w.admin.Set(ctx, "/config/shop/greeting", client.Clobber, []byte(greeting))
+	poll.Limit(weekLimit).UntilNil(w.t, path+" is written", func() error {
+		_, err := w.admin.Set(ctx, path, client.Clobber, []byte(value))
 		return err
 	})
-	w.greeting = greeting
 }
 
 func (w *week) readActs() string { return webtest.ReadFile(w.t, w.acts.Name()) }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/test/kit/poll"
 )
 
@@ -139,17 +141,48 @@ func (w *week) awaitShutOut(meanwhile func()) {
 	}
 }
 
-// restore loses all disks, and restores a snapshot that lacks the latest setting.
+// restore loses all disks, and restores a snapshot that lacks the latest setting and a fourth server.
 func (w *week) restore() {
 	snapshot, saved := filepath.Join(w.t.TempDir(), "week.snap"), w.greeting
 	w.run("doozer-backup", "snapshot", "-o", snapshot)
 	w.setGreeting("lost by the restore")
+	w.set("/services/shop/"+slowServer, w.shops[0].addr)
 	w.awaitGreeting()
+	w.awaitAnswers("it has the fourth server", func(a shopAnswer) bool { return slices.Contains(a.Servers, slowServer) })
 
 	assert.Equal(w.t, nil, w.Wipe())
 	w.run("doozerd", "-config", w.Machines[0].SettingsFile(), "-restore-journal", snapshot)
 	w.greeting = saved
 	w.startNodes()
+	w.awaitEndOfRelisting()
+}
+
+// slowServer stands for a server that does not register again after the restore. The three services are
+// back so soon that a caller which drops its list would rarely be caught without it.
+const slowServer = "slow"
+
+// awaitEndOfRelisting waits for the end of a restored cluster's first lease. Within it the services have to
+// register again, and have to keep slowServer in their lists.
+func (w *week) awaitEndOfRelisting() {
+	ctx, cancel := context.WithTimeout(w.t.Context(), weekLimit)
+	defer cancel()
+	var wereListed bool
+	w.await("the cluster grants locks", func() error {
+		areListed, lacking := w.checkListed() == nil, ""
+		for _, s := range w.shops {
+			if answer, err := s.ask(ctx); err == nil && !slices.Contains(answer.Servers, slowServer) {
+				lacking = s.name
+			}
+		}
+		begun, _, err := w.admin.Get(ctx, ctl.Begun)
+		if err != nil || !services.IsRelisting(begun) {
+			return err
+		}
+		assert.T(w.t, lacking == "", lacking, "has dropped a server that may still run")
+		wereListed = wereListed || areListed
+		return services.ErrRelisting
+	})
+	assert.T(w.t, wereListed || w.mayHaveLostLease(), "the services were not listed within a lease")
 }
 
 // restartNodes stops all nodes at once, and starts them when the leaders have given up, after about a lease.
@@ -169,19 +202,28 @@ func (w *week) restartNodes() {
 // other. Then it changes a setting, which they have to see.
 func (w *week) awaitRight(greeting string) {
 	w.awaitGreeting()
-	var addrs []string
 	for _, s := range w.shops {
-		addrs = append(addrs, s.addr)
 		w.await(s.name+" leads", func() error { return w.checkLeader(s.name) })
 	}
-	w.await("all servers are listed", func() error { return w.checkValues("/services/shop/*", addrs) })
-	w.awaitAnswers("it is current, and has all servers", func(a shopAnswer) bool { return !a.Stale && a.hasAllServers() })
+	w.await("all servers are listed", w.checkListed)
+	w.awaitAnswers("it is current, and has exactly these servers", func(a shopAnswer) bool {
+		return !a.Stale && a.hasAllServers() && len(a.Servers) == len(w.shops)
+	})
 	w.setGreeting(greeting)
 	w.awaitGreeting()
 }
 
 func (w *week) awaitGreeting() {
 	w.awaitAnswers(fmt.Sprintf("it has the setting %q", w.greeting), func(a shopAnswer) bool { return a.Greeting == w.greeting })
+}
+
+// checkListed returns an error unless the cluster lists exactly the three services.
+func (w *week) checkListed() error {
+	var addrs []string
+	for _, s := range w.shops {
+		addrs = append(addrs, s.addr)
+	}
+	return w.checkValues("/services/shop/*", addrs)
 }
 
 // checkLeader returns an error unless all services are candidates in an election, and its namesake leads and works.

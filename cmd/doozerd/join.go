@@ -93,7 +93,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	v.printPending(pending, plan.Effect)
 	switch {
 	case v.dir != "":
-		err = v.printStart(ctx, plan)
+		err = v.printStart(ctx, plan, max(plan.Effect, effectOf(pending)))
 	case v.dryRun: // a dry run also works without systemd, so ignore findPending's error
 		err = nil
 	case !v.due: // without -due, pending changes are only a note, so ignore findPending's error
@@ -182,8 +182,9 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.E
 	}
 }
 
-// printStart prints the command that starts a node or a backup which was installed with -dir.
-func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan) error {
+// printStart prints the command that starts a node or a backup which was installed with -dir. For a
+// running one, it does so only if the effect of the changes calls for a restart.
+func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan, effect setup.Effect) error {
 	path := func(name string) string { return quoteForShell(v.machine.Path(name)) }
 	login := "-client-file " + path(setup.ClientFile)
 	if v.cluster.Secret(secretenv.RWVariable) == "" { // without a secret, join writes no client file
@@ -196,10 +197,13 @@ func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan) error {
 			start += " " + quoteForShell(word)
 		}
 	}
-	action := "Start it"
-	if v.isRunning(ctx) {
-		action = "It is running. If a join has asked for a restart since it started, stop it.\nThen start it"
+	action := "Start it, and look at the cluster, with:\n\n    " + start
+	switch isRunning := v.isRunning(ctx); {
+	case isRunning && effect == setup.NoRestart:
+		action = "It is running. Look at the cluster with:\n"
+	case isRunning:
+		action = "It is running. Stop it, start it again, and look at the cluster, with:\n\n    " + start
 	}
-	_, err := fmt.Fprintf(v.out, "%s, and look at the cluster, with:\n\n    %s\n    doozer %s status\n", action, start, login)
+	_, err := fmt.Fprintf(v.out, "%s\n    doozer %s status\n", action, login)
 	return err
 }

@@ -175,9 +175,8 @@ func (opt *options) fitMemory(cfg *peer.Config, limits []memlimit.Limit) (chosen
 
 	return []any{
 		"max_bytes", humanize.Bytes(uint64(r.tree)),
-		"memory", humanize.Bytes(uint64(r.limit.Bytes)),
-		"by", r.limit.Source,
-		"note", "the data may grow to max_bytes, and memory is what is available, not what is in use",
+		"available_memory", humanize.Bytes(uint64(r.limit.Bytes)),
+		"memory_limited_by", r.limit.Source,
 		"for_clients", humanize.Bytes(uint64(cfg.Limits.Memory)),
 	}, r.journal
 }

@@ -103,7 +103,7 @@ func TestFitMemory(t *testing.T) {
 		heap          int64
 		says          string
 	}{
-		{"", limits, 122, 64 << 20, 448 << 20, `max_bytes="122 MB" memory="537 MB" by=memory.max note="the data may grow to`},
+		{"", limits, 122, 64 << 20, 448 << 20, `max_bytes="122 MB" available_memory="537 MB" memory_limited_by=memory.max for`},
 		{"-max-bytes 2GB -histbytes 7MiB", limits, 2000, 7 << 20, 448 << 20, ""},
 		{"-max-bytes 0", limits, 0, 64 << 20, 448 << 20, ""},
 		{"", nil, 1000, 256 << 20, math.MaxInt64, `max_bytes="1.0 GB"`},

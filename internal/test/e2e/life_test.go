@@ -279,7 +279,7 @@ func (l *life) rotate() {
 	l.run("cp n3/client root.client; cp app.client stale.client; %s; cp prod.cluster begun.cluster", steps[0])
 	l.joinAll()
 	l.restart(3, 4)
-	require.Contains(l.t, l.run("doozerd join -dir n5 prod.cluster"), "A restart is needed.\nIt is running.")
+	require.Contains(l.t, l.run("doozerd join -dir n5 prod.cluster"), "A restart is needed.\nIt is running. Stop it,")
 	assert.T(l.t, !strings.Contains(l.run("doozerd join -dir n3 prod.cluster"), "A restart is needed"))
 	l.refuses(steps[1]+" -yes", "the node "+last+" runs with other secrets", "the backup /ctl/backup/b runs")
 	l.cutPower()

@@ -2,7 +2,9 @@ package writer
 
 import (
 	"context"
+	"errors"
 	"net"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/ha/doozer/client"
@@ -15,18 +17,34 @@ import (
 // dialThrough returns a client for the node at the other end of a private connection.
 func dialThrough(ctx context.Context, cfg client.Config, connect func() (net.Conn, error)) (*client.Client, error) {
 	cfg.Secret, cfg.OldSecret, cfg.TLS = "", "", client.Files{}
+	var isConnected atomic.Bool
 	cfg.DialContext = func(context.Context, string, string) (net.Conn, error) {
 		conn, err := connect()
 		if err != nil {
 			return nil, err
 		}
+		isConnected.Store(true)
 		if unix, ok := conn.(*net.UnixConn); ok { // Simulations use another type of connection.
 			conn = privateConn{socket.Quiet(unix)}
 		}
 		return conn, nil
 	}
-	return cfg.Dial(ctx, "localhost") // DialContext ignores the address.
+	c, err := cfg.Dial(ctx, "localhost") // DialContext ignores the address.
+	if isConnected.Load() && errors.Is(err, client.ErrUnreachable) && !errors.Is(err, client.ErrOtherJournal) {
+		err = nodeWaitsError{err}
+	}
+	return c, err
 }
+
+// nodeWaitsError is the failure of a handshake on a private connection. It replaces the text of the
+// client's error, which names an address that was never dialed.
+type nodeWaitsError struct{ error }
+
+func (nodeWaitsError) Error() string {
+	return "the journal waits until its node serves; the node's log says what the node waits for"
+}
+
+func (e nodeWaitsError) Unwrap() error { return e.error }
 
 // privateConn is a private connection. The name of its other end appears in messages.
 type privateConn struct{ net.Conn }

@@ -49,7 +49,7 @@ func checkComplete(ctx context.Context, src Source, root string, page *proto.Log
 	case page.First <= 1, !page.Begins.IsZero() && !page.Begins.After(f.Since):
 		return nil
 	case f.From == 0: // f.Since can be before the cluster's founding, and then nothing is missing
-		if isWhole, err := beginsAtFounding(ctx, src, root, page, f.To); isWhole || err != nil {
+		if isWhole, err := BeginsAtFounding(ctx, src, root, page, f.To); isWhole || err != nil {
 			return err
 		}
 	}
@@ -63,11 +63,11 @@ func checkComplete(ctx context.Context, src Source, root string, page *proto.Log
 // journalDelay is how long after a cluster's founding its journals are expected to have started.
 const journalDelay = time.Minute
 
-// beginsAtFounding reports whether the log, whose oldest page is given, has all changes that a root has
+// BeginsAtFounding reports whether the log, whose oldest page is given, has all changes that a root has
 // ever had. A cluster's very first changes are only in the founders' memory, until these nodes restart.
 // The journal starts a moment later, which is enough if the root had no files yet. now is a revision in
 // the log.
-func beginsAtFounding(ctx context.Context, src Source, root string, page *proto.LogPage, now int64) (bool, error) {
+func BeginsAtFounding(ctx context.Context, src Source, root string, page *proto.LogPage, now int64) (bool, error) {
 	names, err := src.Files(ctx, ctl.Name, now)
 	restored, err2 := src.RevOf(ctx, ctl.Restored, now)
 	switch name := names[ctl.Name]; {

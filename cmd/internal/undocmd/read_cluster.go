@@ -38,3 +38,14 @@ func (s clusterSource) Log(ctx context.Context, root string, f proto.LogFilter) 
 	page, err := s.nodes.Log(ctx, root, f)
 	return page, plannerError(err)
 }
+
+// LogIsWhole reports whether a log that ends with page has all changes that root has ever had, as in a
+// cluster that is younger than the requested time. It returns false if it cannot tell.
+func LogIsWhole(ctx context.Context, nodes *history.Nodes, root string, page *proto.LogPage) bool {
+	now, err := nodes.Client.Rev(ctx)
+	if err != nil {
+		return false
+	}
+	isWhole, err := undo.BeginsAtFounding(ctx, clusterSource{sourceAt(nodes.Client), nodes}, root, page, now)
+	return isWhole && err == nil
+}

@@ -132,7 +132,7 @@ func (l *changeLog) printLog(ctx context.Context, inv *subcmd.Invocation, path s
 	if err := cmp.Or(err, inv.Out.Flush()); err != nil {
 		return err
 	}
-	if l.last != nil && l.last.First > 0 {
+	if l.last != nil && l.last.First > 0 && (inv.Local || !undocmd.LogIsWhole(ctx, l.nodes, path, l.last)) {
 		reportBeginning(inv, l.last)
 	}
 

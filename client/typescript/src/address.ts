@@ -126,7 +126,7 @@ function parseNumber(name: string, field: unknown): number {
   const number = typeof field === "string" && jsonNumber.test(field) ? Number(field) : field;
   // `Math.abs` turns -0 into 0.
   if (typeof number === "number" && Number.isInteger(number) && number >= 0 && number <= maxNumber) return Math.abs(number);
-  throw new Error(`in its JSON, ${name} has to be a number from 0 to ${maxNumber}`);
+  throw new Error(`in its JSON, ${name} has to be a whole number from 0 to ${maxNumber}`);
 }
 
 /** Parses the tags of an instance: a JSON list, or a string with commas between the tags. */

@@ -102,7 +102,7 @@ func parseObject(value []byte) (in Instance, host string, err error) {
 	} {
 		n, err := field.text.Float64() // some languages write 80 as 80.0
 		if err != nil || n < 0 || n > math.MaxUint16 || n != math.Trunc(n) {
-			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be a number from 0 to 65535",
+			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be a whole number from 0 to 65535",
 				field.name, field.text)
 		}
 		*field.to = uint16(n)

@@ -165,7 +165,7 @@ def _parse_number(key: str, value: object) -> int:
     if isinstance(value, str) and _JSON_NUMBER.fullmatch(value):
         value = float(value)
     if not (isinstance(value, float) and 0 <= value <= MAX_NUMBER and value.is_integer()):
-        raise ValueError(f"in its JSON, {key} has to be a number from 0 to {MAX_NUMBER}")
+        raise ValueError(f"in its JSON, {key} has to be a whole number from 0 to {MAX_NUMBER}")
     return int(value)
 
 

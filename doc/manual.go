@@ -49,6 +49,7 @@ func Moved() map[string]string {
 		"etcd-checker.md":   "dev/testing.md#etcds-checker",
 		"etcd-move.md":      "moving.md#from-etcd",
 		"fast-mode.md":      "durability.md#fast-mode",
+		"guide-reload.md":   "guide-configuration.md#the-service-in-nodejs-and-go",
 		"upgrade-notes.md":  "upgrade.md",
 		"upgrade-older.md":  "upgrade.md",
 
@@ -60,6 +61,9 @@ func Moved() map[string]string {
 		"guarantees.md#the-times-of-a-lock": "sessions.md#lock-failover",
 		"guide-election.md#failures":        "etcd.md#when-a-server-fails",
 		"mirrors.md#file-format":            "proto.md#a-mirrors-saved-copy",
+
+		"troubleshooting.md#a-node-waits":        "recover.md#nodes-wait",
+		"troubleshooting.md#one-machine-is-slow": "recover.md#a-node-is-slow",
 	}
 	moveSections := func(from, to, anchors string) {
 		for anchor := range strings.FieldsSeq(anchors) {
@@ -87,6 +91,6 @@ func Moved() map[string]string {
 	moveSections("recover.md", "recover-rare.md", `two-clusters-have-met raise-the-revisions
 		if-the-lost-members-return the-addresses-lead-to-different-clusters the-trees-differ
 		a-node-has-given-up-its-tree a-log-entry-has-two-values acknowledged-writes-are-missing
-		revisions-ahead-of-the-clock the-only-backup-is-damaged`)
+		revisions-ahead-of-the-clock the-only-backup-is-damaged nodes-crash-at-a-change`)
 	return moved
 }

@@ -395,8 +395,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
-          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
+          steps: doozer help doc/recover.md#a-node-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-is-slow
           summary: "p99 write latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           cure: "if only one node reports this, it may be slow. Otherwise run doozer clients, and check the members' CPUs and disks. For distant members, raise the threshold"
 
@@ -406,8 +406,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
-          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
+          steps: doozer help doc/recover.md#a-node-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-is-slow
           summary: "p99 fsync latency is {{ $value | humanizeDuration }} at {{ $labels.instance }}"
           cure: "look for other load on that disk with iostat -x 1, and for used-up burst credit. Each write waits for a quorum of the disks"
 
@@ -588,7 +588,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/troubleshooting.md#one-machine-is-slow
-          runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#one-machine-is-slow
+          steps: doozer help doc/recover.md#a-node-is-slow
+          runbook_url: file:///usr/share/doc/doozer/doc/recover.md#a-node-is-slow
           summary: "p99 call latency is {{ $value | humanizeDuration }} at the doozer-etcd {{ $labels.instance }}"
           cure: "see DoozerWritesSlow. If the nodes are fast, look at the CPU of this machine, and for programs that read large ranges"

@@ -50,8 +50,8 @@ var (
 	// releaseNumber matches 1.2.3 and v1.2.3, but no part of an IP address, and no version of Go.
 	releaseNumber = regexp.MustCompile(`(?:^|[^\w.])v?(\d+\.\d+\.\d+)(?:$|[^\d.]|\.(?:$|\D))`)
 
-	// benchmarkCaption matches the build that a table was measured with, or that other projects' tests ran on.
-	benchmarkCaption = regexp.MustCompile(`Doozer \S+(?: and \S+)?, etcd |run once, with Doozer \S+`)
+	// benchmarkCaption matches the build that a table was measured with.
+	benchmarkCaption = regexp.MustCompile(`Doozer \S+(?: and \S+)?, etcd `)
 )
 
 // namedRelease returns the first of the changelog's releases that a line names, or "".

@@ -28,7 +28,9 @@ func TestMessagesExist(t *testing.T) {
 	known = append(known, "Client sent an HTTP request to an HTTPS server")
 	all := strings.Join(known, "\n")
 	rows := 0
-	for line := range strings.Lines(page(t, "doc/troubleshooting.md")) {
+	_, waits, _ := strings.Cut(page(t, "doc/recover.md"), "\n## Nodes wait\n")
+	waits, _, _ = strings.Cut(waits, "\n#")
+	for line := range strings.Lines(page(t, "doc/troubleshooting.md") + waits) {
 		message, _, found := strings.Cut(strings.TrimPrefix(line, "| "), " | ")
 		if !strings.HasPrefix(line, "| ") || !found || message == "message" {
 			continue

@@ -19,7 +19,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// The scripts and services of the guides for configuration work as they are printed. Through a broken
+// The scripts and services of the guide for configuration work as it describes. Through a broken
 // file, a hotfix and an outage, every worker answers every request, and each service can restart.
 // Package examples compares the guide's outputs.
 func TestConfigurationGuide(t *testing.T) {
@@ -33,17 +33,19 @@ func TestConfigurationGuide(t *testing.T) {
 	g.save("stage.sh", g.block("to promote"))
 	g.save("promote.sh", g.block("doozer cp"))
 	g.save("app.py", g.block("def application"))
-	g.save("service.mjs", g.block("createServer"))
-	g.save("service.go", g.block("package main"))
-	build := exec.Command("go", "build", "-o", filepath.Join(g.dir, "service"), filepath.Join(g.dir, "service.go"))
+	const reload = webtest.Repository + "/doc/examples/reload/"
+	testenv.TrackFile(t, reload+"service.mjs")
+	testenv.TrackFile(t, reload+"service/main.go")
+	g.save("service.mjs", webtest.ReadFile(t, reload+"service.mjs"))
+	build := exec.Command("go", "build", "-o", filepath.Join(g.dir, "service"), reload+"service")
 	out, err := build.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
 	// The guide's directory is below the top of the checkout, which has a directory of its own.
 	g.run(0, "git init ..; git config user.name Ann; git config user.email ann@example.com")
 	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote)
-	g.addService("gunicorn --preload", 2)
-	g.addService("node service.mjs", 1)
-	g.addService("./service", 1)
+	g.addService(g.block("gunicorn --preload"), 2)
+	g.addService(g.find("`(env [^`]*)`", "node service.mjs"), 1)
+	g.addService(g.find("`(env [^`]*)`", "./service"), 1)
 	g.restart("hello")
 
 	g.run(0, "git rm config/obsolete")
@@ -117,7 +119,7 @@ type guideService struct {
 	workers    int
 }
 
-// block returns the only fenced block of the guides that contains a marker.
+// block returns the only fenced block of the guide that contains a marker.
 func (g *configGuide) block(marker string) string {
 	g.t.Helper()
 	return g.find("(?ms)^```\\w+\n(.*?)^```$", marker)
@@ -133,13 +135,11 @@ func (g *configGuide) typed(marker string) string {
 func (g *configGuide) find(pattern, marker string) string {
 	g.t.Helper()
 	var found []string
-	for _, name := range []string{"guide-configuration.md", "guide-reload.md"} {
-		page := webtest.Repository + "/doc/" + name
-		testenv.TrackFile(g.t, page)
-		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(webtest.ReadFile(g.t, page), -1) {
-			if strings.Contains(match[1], marker) {
-				found = append(found, match[1])
-			}
+	const page = webtest.Repository + "/doc/guide-configuration.md"
+	testenv.TrackFile(g.t, page)
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(webtest.ReadFile(g.t, page), -1) {
+		if strings.Contains(match[1], marker) {
+			found = append(found, match[1])
 		}
 	}
 	assert.Equal(g.t, 1, len(found), marker)
@@ -177,13 +177,13 @@ func (g *configGuide) run(status int, script string, texts ...string) {
 	}
 }
 
-// addService adds the service that a block starts, with a free port in place of the printed one.
-func (g *configGuide) addService(marker string, workers int) {
+// addService adds the service that a line starts, with a free port in place of the printed one.
+func (g *configGuide) addService(line string, workers int) {
 	addr, err := testcluster.FreeAddr()
 	assert.Equal(g.t, nil, err)
 	_, port, err := net.SplitHostPort(addr)
 	assert.Equal(g.t, nil, err)
-	line := strings.Replace(g.block(marker), "8000", port, 1)
+	line = strings.Replace(line, "8000", port, 1)
 	g.services = append(g.services, &guideService{line: line, addr: addr, workers: workers})
 }
 

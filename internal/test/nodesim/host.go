@@ -31,7 +31,7 @@ type host struct {
 	interruptAfter time.Duration // see interruptCommand; 0: never
 	congestion     congestion
 	stoppedAt      time.Time          // of the latest SIGTERM
-	holders        []*memdisk.Process // see holdFiles
+	holders        []*memdisk.Process // see holdSnapshot
 
 	drill       atomic.Bool                 // its nodes and commands have -drill
 	readsFailed atomic.Bool                 // the disk has had read errors

@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path"
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/journal"
 )
 
 // This file has the steps about the size of the tree, and the room on the disks.
@@ -27,29 +26,30 @@ func (w *world) shrinkDisks(hosts string) {
 	}
 }
 
-// crowdDisk lets another program take a third of a small disk, or all that is free. No snapshot of the
+// crowdDisk lets another program take 30 % of a small disk, or all that is free. No snapshot of the
 // largest tree fits then, but many changes do.
 func (h *host) crowdDisk() error {
 	p := h.disk.Start()
 	defer p.Kill()
 	_, free, err := p.Space(journalDir)
-	h.disk.Fill(max(0, free-smallDisk/3))
+	h.disk.Fill(max(0, free-smallDisk*3/10))
 	return err
 }
 
-// holdFiles opens the files of a journal in another process, as a copy of the directory does. They keep
-// their space until repairDisk, also if the writer prunes them.
-func (h *host) holdFiles() error {
+// holdSnapshot opens the newest snapshot of a journal in another process, as a slow reader does. The file
+// keeps its space until repairDisk, also if the writer prunes it.
+func (h *host) holdSnapshot() error {
 	p := h.disk.Start()
 	h.holders = append(h.holders, p)
-	entries, err := p.ReadDir(journalDir)
-	for _, e := range entries {
-		_, failure := p.OpenFile(path.Join(journalDir, e.Name()), os.O_RDONLY, 0)
-		if failure != nil && !errors.Is(failure, fs.ErrNotExist) {
-			return failure
-		}
-	}
-	return err
+	return h.world.eventually(func() error {
+		return h.withJournal(func(_ journal.Disk, a *journal.Archive) error {
+			if len(a.Snapshots) == 0 {
+				return nil
+			}
+			_, err := p.OpenFile(a.Snapshots[len(a.Snapshots)-1].Path, os.O_RDONLY, 0)
+			return err
+		})
+	})
 }
 
 // writeLargeFiles writes so many large files, and then small ones. It returns nil when they exceed

@@ -19,9 +19,12 @@ func (d *draft) drawPassingCause() {
 func (d *draft) drawShortage() {
 	all := d.layout.withJournals()
 	d.add(shrinkDisk.on(all), expectQuota.on(""))
+	if d.oneIn(2) { // Afterwards the newest snapshot has the whole tree.
+		d.add(overwriteHalf.on(""))
+	}
 	for range 1 + d.rand.IntN(2) {
 		disks := oneOf(d, all, all, d.some(all, 1+d.rand.IntN(len(all))))
-		d.add(oneOf(d, crowdDisk, crowdDisk, holdFiles, holdFiles, fillDisk).on(disks), overwriteBlind.on(""))
+		d.add(oneOf(d, crowdDisk, crowdDisk, holdSnapshot, holdSnapshot, fillDisk).on(disks), overwriteBlind.on(""))
 	}
 	switch some := d.some(all, 1+d.rand.IntN(len(all))); d.rand.IntN(4) {
 	case 0:

@@ -44,7 +44,7 @@ func TestDrawHasAllActions(t *testing.T) {
 		expectServing, expectWhole, expectList, expectQuota, expectTimes, expectWatch, expectExpired,
 		readPast, readDropped, useFastMode, useDurableMode, expectNoStale, expectFresh, moveHost,
 		awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding,
-		crowdDisk, holdFiles, addSlowClients, expectEnd,
+		crowdDisk, holdSnapshot, addSlowClients, expectEnd,
 	} {
 		assert.Tf(t, has(all, a), "no scenario has %q; want some", a)
 	}

@@ -120,8 +120,8 @@ var scripts = []script{
 	},
 	{
 		name: "writes continue when pruned files are closed",
-		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), seconds(2), holdFiles.on("a"), overwriteBlind.on(""),
-			repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
+		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), overwriteHalf.on(""), holdSnapshot.on("a"),
+			overwriteBlind.on(""), repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
 	},
 	{
 		name: "changes leave room while a snapshot is copied",

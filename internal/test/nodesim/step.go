@@ -99,8 +99,8 @@ const (
 const (
 	fillDisk      action = "fill the disk of"
 	shareDisk     action = "share the disk of"     // other programs leave as much as a small disk has
-	crowdDisk     action = "crowd the disk of"     // another program takes a third of a small disk
-	holdFiles     action = "hold the files of"     // another program opens the journal's files, so a prune frees no space
+	crowdDisk     action = "crowd the disk of"     // another program takes 30 % of a small disk
+	holdSnapshot  action = "hold the snapshot of"  // another program opens it, so a prune frees no space
 	slowSnapshots action = "slow the snapshots of" // each takes a time
 	slowDisk      action = "slow the disk of"      // each sync takes up to a time
 	breakDisk     action = "break the disk of"     // many writes and syncs fail
@@ -395,8 +395,8 @@ func (w *world) doOnDisk(h *host, s step) error {
 		h.disk.Fill(0)
 	case crowdDisk:
 		return h.crowdDisk()
-	case holdFiles:
-		return h.holdFiles()
+	case holdSnapshot:
+		return h.holdSnapshot()
 	case slowSnapshots:
 		h.disk.Intercept(delaySnapshotSync(s.time))
 	case slowDisk:

@@ -85,8 +85,10 @@ async function undrain({ path, drains, markRev, asOf }, say) {
   const named = drains.filter(({ host }) => !host);
   const [ending, staying] = named.length > 0 ? [named, drains.filter(({ host }) => host)] : [drains, []];
   const preview = element("div");
-  preview.append(...ending.map((one) => element("p", "", `This ends: ${describeDrain(one, asOf)}.`)));
-  preview.append(...staying.map((one) => element("p", "", `This stays: ${describeDrain(one, asOf)}.`)));
+  for (const one of [...ending, ...staying]) {
+    const name = one.host ? `The drain of the host ${one.host}` : "The drain by name";
+    preview.append(element("p", "", `${name} ${ending.includes(one) ? "ends" : "stays"}: ${describeDrain({ ...one, host: "" }, asOf)}.`));
+  }
   const [question, effect] =
     staying.length > 0
       ? [`End one drain of ${path}?`, "The instance stays drained."]
@@ -174,12 +176,12 @@ export class DrainReport {
 
   /**
    * Returns the sentences for a list of instances.
-   * @param {number} rev the revision of the list
+   * @param {number} rev the revision of the list; 0 if the list may be out of date
    * @param {Instance[]} instances
    * @returns {string}
    */
   describe(rev, instances) {
-    if (rev < this.rev) return `The drains of ${this.#path} were changed. Its state is not known yet.`;
+    if (rev < this.rev) return `The drains of ${this.#path} were changed. Its present state is not known.`;
     const instance = instances.find(({ path }) => path === this.#path);
     const markRev = instance?.markRev ?? 0;
     if (markRev !== this.#markRev) [this.#markRev, this.#late] = [markRev, performance.now() + PATIENCE];

@@ -115,7 +115,7 @@ async function endHolder(lock, { file, token }, { session, label, files, holds, 
   when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
   const field = element("label", "reason-field", "Pass its locks on");
   field.append(when);
-  if (!(await confirmAction({ question: `End the session of ${by}?`, details, preview, warnings, action: "End the session", field }))) return;
+  if (!(await confirmAction({ question: `End the session of ${by}, which holds ${lock}?`, details, preview, warnings, action: "End the session", field }))) return;
 
   say(`Ending the session of ${by}…`);
   const query = new URLSearchParams({ revoke: when.value, place: file, token: String(token), version });

@@ -47,7 +47,7 @@ export class ServicesView {
     "": "action",
   });
   #locks = new Part("Locks and elections", "No locks are held.", LOCK_COLUMNS);
-  #sessions = new Part("Sessions", "There are no sessions.", SESSION_COLUMNS);
+  #sessions = new Part("Sessions", "There are no sessions.", SESSION_COLUMNS, "You see only the sessions of files that you may read.");
 
   constructor(target, route, tree) {
     this.#target = target;
@@ -166,7 +166,8 @@ export class ServicesView {
   }
 
   #drawReport() {
-    if (this.#report) write(this.#outcome, this.#report.describe(this.#instanceList.answer?.rev ?? 0, this.#instances));
+    const { answer, problem } = this.#instanceList;
+    if (this.#report) write(this.#outcome, this.#report.describe(answer && !problem ? answer.rev : 0, this.#instances));
   }
 
   // The rows change their order, so the button with the focus may now stand for another instance, or be gone.
@@ -263,8 +264,10 @@ class Part {
   #frame = element("div", "scroll");
   #note = element("p", "note");
   #none;
+  #partial; // the note below the rows if permissions may hide others
 
-  constructor(title, none, columns) {
+  constructor(title, none, columns, partial = "") {
+    this.#partial = partial;
     this.#table = new Table(title, columns);
     this.#none = none;
     this.#frame.append(this.#table.element);
@@ -298,7 +301,9 @@ class Part {
   #showFound(rows, found, total, omitted, more) {
     const number = (n) => n.toLocaleString("en");
     const none = this.isPartial ? "None that you may see." : this.#none;
-    const note = omitted > 0 ? `And ${plural(omitted, more)}. The filter finds them.` : total === 0 ? none : found === 0 ? "Nothing matches the filter." : "";
+    let note = this.isPartial ? this.#partial : "";
+    if (omitted > 0) note = `And ${plural(omitted, more)}. The filter finds them.`;
+    else if (found === 0) note = total === 0 ? none : "Nothing matches the filter.";
     this.#fill(rows, found === total ? number(total) : `${number(found)} of ${number(total)}`, note);
   }
 

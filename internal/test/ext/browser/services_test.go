@@ -244,7 +244,7 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 	b.visit("#services")
 	b.untilSays("#services .look .stored", long)
 	b.press("Undrain")
-	b.untilSays(".confirm .preview", "This ends: "+long)
+	b.untilSays(".confirm .preview", "The drain of the host 10.0.0.1 ends: "+long)
 	b.untilDialogFits("undrain")
 	d.doozer("drain", "-f", "-m", "by name", "web/a")
 	b.press("Undrain the instance")

@@ -157,6 +157,10 @@ func isForMonitors(path string) bool {
 // basicChallenge makes a browser ask its user for a secret.
 const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
 
+// noPromptHeader asks for a refusal without basicChallenge. A browser holds back an answer with a challenge
+// while it asks its user, so a page could not tell a refused login from a silent node.
+const noPromptHeader = "Doozer-No-Prompt"
+
 var errOnlyMetrics = permissionError(http.StatusUnauthorized,
 	"this secret allows only /metrics, /v1/health and /readyz")
 
@@ -167,7 +171,9 @@ func (rq *request) denyAccess() error {
 	if rq.who.Name() != "" {
 		return errRules
 	}
-	rq.w.Header().Set("WWW-Authenticate", basicChallenge)
+	if rq.r.Header.Get(noPromptHeader) == "" {
+		rq.w.Header().Set("WWW-Authenticate", basicChallenge)
+	}
 	switch _, password, _ := rq.r.BasicAuth(); {
 	case rq.cfg.Secrets.IsForMetrics([]byte(password)):
 		return errOnlyMetrics

@@ -22,11 +22,13 @@ import (
 type instanceList struct {
 	Rev int64 `json:"rev"`
 	// Counts has the number of instances in each state that occurs, and Services the same for each service.
-	Counts    map[services.State]int    `json:"counts"`
-	Services  map[string]*serviceCounts `json:"services"`
-	Instances []listedInstance          `json:"instances"`
+	Counts    map[services.State]int `json:"counts"`
+	Services  []*serviceCounts       `json:"services"`
+	Instances []listedInstance       `json:"instances"`
 	// Gone lists the instances that have left. It is nil without the URL parameter "gone".
 	Gone *proto.GoneList `json:"gone,omitempty"`
+
+	byName map[string]*serviceCounts // the elements of Services
 }
 
 // listedInstance is an instance as "doozer services" prints it, and what the sender may do with it.
@@ -43,17 +45,18 @@ type listedInstance struct {
 
 // serviceCounts counts the instances of one service.
 type serviceCounts struct {
-	Total  int                    `json:"total"`
-	Usable int                    `json:"usable"`
-	Counts map[services.State]int `json:"counts"`
+	Service string                 `json:"service"`
+	Total   int                    `json:"total"`
+	Usable  int                    `json:"usable"`
+	Counts  map[services.State]int `json:"counts"`
 }
 
 // add appends an instance to the list, and counts it.
 func (l *instanceList) add(in listedInstance) {
-	service := l.Services[in.Service]
+	service := l.byName[in.Service]
 	if service == nil {
-		service = &serviceCounts{Counts: make(map[services.State]int)}
-		l.Services[in.Service] = service
+		service = &serviceCounts{Service: in.Service, Counts: make(map[services.State]int)}
+		l.byName[in.Service], l.Services = service, append(l.Services, service)
 	}
 	if service.Total++; in.IsUsable {
 		service.Usable++
@@ -91,7 +94,7 @@ func (rq *request) serveServices() error {
 	statuses, isLast := records.Statuses(), records.LastInRotation()
 	answer := instanceList{
 		Rev: v.Applied(), Instances: []listedInstance{},
-		Counts: make(map[services.State]int), Services: make(map[string]*serviceCounts),
+		Counts: make(map[services.State]int), Services: []*serviceCounts{}, byName: make(map[string]*serviceCounts),
 	}
 	for i := range statuses {
 		s := &statuses[i]

@@ -64,9 +64,9 @@ func TestListServices(t *testing.T) {
 	} {
 		assert.Equal(t, "["+want+"]", list(query), query)
 	}
-	const counts = `"counts":{"drained":1,"healthy":1,"no-check":1,"unusable":1},"services":{` +
-		`"db":{"total":2,"usable":0,"counts":{"drained":1,"unusable":1}},` +
-		`"web":{"total":2,"usable":2,"counts":{"healthy":1,"no-check":1}}},`
+	const counts = `"counts":{"drained":1,"healthy":1,"no-check":1,"unusable":1},"services":[` +
+		`{"service":"db","total":2,"usable":0,"counts":{"drained":1,"unusable":1}},` +
+		`{"service":"web","total":2,"usable":2,"counts":{"healthy":1,"no-check":1}}],`
 	assert.T(t, strings.Contains(body(t, get(t, url+"/v1/services")), counts))
 	for _, query := range []string{"?service=*", "?service=/web", "?name=web"} {
 		assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/services"+query).StatusCode, query)

@@ -13,10 +13,9 @@ import (
 // This file builds the answer of GET /v1/sessions from a snapshot. Its size is bounded however many sessions
 // there are: the parameter filter finds the others.
 const (
-	maxListed       = 500  // locks, and also sessions
-	maxListedPlaces = 1000 // the listed locks share these places, but each gets at least minListedPlaces
-	minListedPlaces = 5
-	maxSessionLocks = 10 // paths in each list of a session
+	maxListed       = 500 // sessions, and also the places that the listed locks share
+	minListedPlaces = 5   // the share of each lock, at least
+	maxSessionLocks = 10  // paths in each list of a session
 
 	maxFilterWords = 16
 )
@@ -153,8 +152,9 @@ func (s *sessionSnapshot) selectLocks(filter rowFilter, now time.Time) listed[li
 			}
 		}
 	}
-	for _, l := range chosen {
-		result.List = append(result.List, s.describeLock(l, filter, max(minListedPlaces, maxListedPlaces/len(chosen)), now))
+	for i, places := 0, 0; i < len(chosen) && places < maxListed; i++ {
+		l := s.describeLock(chosen[i], filter, max(minListedPlaces, maxListed/len(chosen)), now)
+		result.List, places = append(result.List, l), places+len(l.Queue)
 	}
 	return result
 }

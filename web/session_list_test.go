@@ -97,7 +97,7 @@ func TestSessionListIsBounded(t *testing.T) {
 
 	list := parseSessionList(t, call(t, "GET", url+"/v1/sessions", "").body)
 	all, first := list.Locks.List[0], list.Sessions.List[0]
-	assert.Equal(t, []int{n + 1, maxListed, n, maxListed},
+	assert.Equal(t, []int{n + 1, maxListed - minListedPlaces + 1, n, maxListed},
 		[]int{list.Locks.Found, len(list.Locks.List), list.Sessions.Found, len(list.Sessions.List)})
 	assert.Equal(t, []int{n - 1, minListedPlaces, n - minListedPlaces}, []int{all.Waiters, len(all.Queue), all.Omitted})
 	assert.Equal(t, []int{n + 1, maxSessionLocks}, []int{first.Holds.Count, len(first.Holds.Paths)})

@@ -65,12 +65,12 @@ export function servicesOf(instances, figures) {
   }
   const isUsable = (one) => one.isUsable;
   const urgency = ({ look }) => ["bad", "weak", ""].indexOf(look);
-  return [...groups]
-    .map(([service, all]) => ({
+  return figures
+    .map(({ service, counts, usable, total }) => ({
       service,
-      instances: all.sort((a, b) => isUsable(a) - isUsable(b) || order(a.instance, b.instance)),
-      counts: figures[service].counts,
-      look: figures[service].usable === figures[service].total ? "" : figures[service].usable > 0 ? "weak" : "bad",
+      instances: groups.get(service).sort((a, b) => isUsable(a) - isUsable(b) || order(a.instance, b.instance)),
+      counts,
+      look: usable === total ? "" : usable > 0 ? "weak" : "bad",
     }))
     .sort((a, b) => urgency(a) - urgency(b) || order(a.service, b.service));
 }

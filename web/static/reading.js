@@ -8,6 +8,7 @@ import { format } from "./moment.js";
 const REST = 300; // ms between an answer and the next request, at least
 const RETRY = 2_000; // ms before the next request after an error
 const PATIENCE = 30_000; // ms that an answer may take
+const NO_PROMPT = { "Doozer-No-Prompt": "1" }; // else a refused login stalls the request, while the browser asks for another
 
 const CUT_OFF = "This node has lost quorum, or the other members find it sick. What it shows may be out of date.";
 
@@ -72,7 +73,7 @@ export class Reading {
     this.#settled = Number.POSITIVE_INFINITY;
     try {
       const patient = AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]);
-      const response = await request("GET", this.#route, { query: { ...this.#query(), local: 1 }, signal: patient });
+      const response = await request("GET", this.#route, { query: { ...this.#query(), local: 1 }, headers: NO_PROMPT, signal: patient });
       const answer = await response.json();
       signal.throwIfAborted();
       [this.answer, this.asOf, this.problem, this.isCutOff] = [answer, Date.now(), "", response.headers.has("Doozer-Sick")];

@@ -142,7 +142,7 @@ func TestBrowserAsksAgainForStaleServices(t *testing.T) {
   const send = window.fetch;
   window.staleAnswers = 3;
   window.fetch = async (url, options) => String(url).includes("/services") && window.staleAnswers-- > 0
-    ? Response.json({ rev: 1, counts: {}, services: {}, instances: [] }) : send(url, options);
+    ? Response.json({ rev: 1, counts: {}, services: [], instances: [] }) : send(url, options);
   true;
 }`)
 	p.del("/services/web/b")
@@ -266,6 +266,11 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 	b.until(text(outcome), "/services/web/a is drained.")
 	d.doozer("undrain", "web/a")
 	b.until(text(outcome), "/services/web/a is listed.")
+
+	// The browser's own prompt for a password does not keep the view from learning of a refused login.
+	d.doozer("user", "remove", "app")
+	b.until(text("#services .asof"), "The node refuses your login. Reload the page, and log in again.")
+	b.until(texts("#services tr"), []any{})
 }
 
 // Without quorum, an action shows that it is under way, and then names the cause of its failure.

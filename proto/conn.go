@@ -33,7 +33,7 @@ type ConnConfig struct {
 	// Mark is the soft limit: the bytes of waiting output at which TryQueue refuses and OutputReady
 	// waits. 0 means 256 KiB.
 	Mark int
-	// Budget can lower the soft limit. It may be nil.
+	// Budget can lower the soft limit, and shrink the buffer for input. It may be nil.
 	Budget OutputBudget
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
@@ -43,8 +43,8 @@ type ConnConfig struct {
 
 // OutputBudget is the memory that the output of several connections shares.
 type OutputBudget interface {
-	// MayQueue receives the result of Conn.Buffers, and reports whether more output may wait. It is not
-	// called while little output waits. It must not use the connection.
+	// MayQueue receives the result of Conn.Buffers, and reports whether more output may wait, and whether an
+	// idle connection may keep a grown buffer for input. It is not called while both are small. It must not use the connection.
 	MayQueue(buffers int) bool
 }
 

@@ -146,11 +146,16 @@ func (c *Conn) countInput(n int) {
 }
 
 // makeRoom moves the remaining input to the front, and doubles a full buffer. It replaces a large
-// buffer by a small one when that is empty.
+// buffer by a small one when that is empty, and by the smallest one if the budget is short.
 func (c *Conn) makeRoom() {
 	in := &c.input
 	left := in.buf[in.r:in.w]
 	switch {
+	case len(left) == 0 && len(in.buf) > firstBuffer && c.isOverBudget():
+		c.buffers.put(in.buf)
+		in.buf = make([]byte, firstBuffer)
+		in.grown.Store(0)
+		c.cfg.Bulk.shrink(c, false)
 	case len(left) == 0 && len(in.buf) > keepBuffer:
 		c.buffers.put(in.buf)
 		in.buf = c.buffers.grow(nil, keepBuffer)[:keepBuffer]
@@ -165,6 +170,16 @@ func (c *Conn) makeRoom() {
 		copy(in.buf, left)
 	}
 	in.r, in.w = 0, len(left)
+}
+
+// isOverBudget charges the connection's buffers to ConnConfig.Budget, and reports whether that is short.
+func (c *Conn) isOverBudget() bool {
+	if c.cfg.Budget == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.cfg.Budget.MayQueue(c.buffersLocked())
 }
 
 // readSome reads at least one byte into b, or returns an error. With TLS, b receives decrypted

@@ -201,3 +201,18 @@ func TestRequestTableShrinks(t *testing.T) {
 	}
 	assert.Equal(t, int32(20), s.find(20))
 }
+
+// After a long request, a connection keeps its larger buffer only while its user has memory to spare.
+func TestIdleConnectionsFitTheMemory(t *testing.T) {
+	const memory, conns = 2 << 20, 70
+	w := startSmall(t, memory)
+	var all []*client
+	for range conns {
+		all = append(all, w.dialUser())
+	}
+	for _, c := range all {
+		c.send(a(self).value(strings.Repeat("x", 60_000)))
+		c.recvOK()
+	}
+	poll.Until(t, "the connections fit", func() bool { return w.usedByUser() <= memory })
+}

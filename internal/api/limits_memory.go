@@ -69,8 +69,9 @@ type Ledger struct {
 	most int64
 	used atomic.Int64 // the sum of all accounts; it changes only under mu
 
-	mu       sync.Mutex // no other mutex is taken while it is held
-	accounts map[Owner]*account
+	mu        sync.Mutex // no other mutex is taken while it is held
+	accounts  map[Owner]*account
+	overdraft int64 // the sum of account.overdraft
 
 	relieving sync.Mutex
 	readers   [2][]Backlog // the latest report of each Port
@@ -173,9 +174,17 @@ func (h *Holder) bufferBytes() int64 { return h.buffers[Requests].Load() + h.buf
 
 // add changes the account's charges. Ledger.mu is held.
 func (a *account) add(reserved, buffers int64) {
+	a.ledger.overdraft -= a.overdraft()
 	a.used += reserved + buffers
+	a.ledger.overdraft += a.overdraft()
 	a.buffers.Add(buffers)
 	a.ledger.used.Add(reserved + buffers)
+}
+
+// overdraft returns what the account holds beyond the most that one user can reserve. Buffers can cause that,
+// since they are charged after they have grown. It must not count against other users. Ledger.mu is held.
+func (a *account) overdraft() int64 {
+	return max(a.used-a.ledger.most/(clientShare+1)*clientShare, 0)
 }
 
 // lockAccount returns h's account with Ledger.mu held, or nil if h has none.
@@ -204,7 +213,7 @@ func (h *Holder) reserve(bytes, share, spare int) (whyNot string) {
 	}
 	l, more := a.ledger, int64(bytes)
 	defer l.mu.Unlock()
-	if (a.used+more)/int64(share) > l.free()+int64(spare)-more {
+	if (a.used+more)/int64(share) > l.free()+l.overdraft-a.overdraft()+int64(spare)-more {
 		return fmt.Sprintf("%v holds %s, and all clients hold %s of the %s of memory that they may use",
 			a.owner, megabytes(a.used), megabytes(l.Used()), megabytes(l.most))
 	}

@@ -49,6 +49,17 @@ func TestHeaviestUserIsRefusedFirst(t *testing.T) {
 	assert.Equal(t, int64(20*unit), l.Ledger.Used())
 }
 
+// Buffers can take one user beyond the limit. Others then still get the memory that its reservations leave.
+func TestOverdraftRefusesOnlyItsUser(t *testing.T) {
+	l := ledgerOf(800)
+	heavy, other := l.holderOf("heavy"), l.holderOf("other")
+	heavy.SetBuffer(Network, 1000*unit)
+	assert.T(t, errors.Is(l.ReserveClient(heavy, unit, Ordinary), ErrFull))
+	assert.Equal(t, 24, admitted(func() error { return l.ReserveClient(other, unit, Ordinary) }))
+	l.Ledger.Close(heavy)
+	assert.Equal(t, int64(0), l.Ledger.overdraft)
+}
+
 // A node that knows no limit of its memory refuses no client for it.
 func TestMemoryWithoutLimit(t *testing.T) {
 	l := smallLimits(func(most *LimitsConfig) { most.Memory = math.MaxInt })

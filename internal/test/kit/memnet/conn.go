@@ -89,7 +89,7 @@ func (s *stream) release() {
 		s.releasePiece()
 	default:
 		s.launch(s.held, time.Now())
-		s.held = s.held[:0]
+		s.held = slices.Delete(s.held, 0, len(s.held))
 	}
 }
 
@@ -173,7 +173,7 @@ func (s *stream) take(p []byte) (n int, err error) {
 		s.arrived = first.at
 		part := copy(p[n:], first.data)
 		if n, first.data = n+part, first.data[part:]; len(first.data) == 0 {
-			s.packets = s.packets[1:]
+			first.data, s.packets = nil, s.packets[1:]
 		}
 	}
 	s.buffered -= n
@@ -281,4 +281,15 @@ func (c *conn) SetReadDeadline(at time.Time) error {
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(at time.Time) error {
 	return c.out.change(func() { c.out.writeDeadline = at })
+}
+
+// Buffered returns the bytes that were written to all connections, and are not read yet. On a real network
+// they would be in the kernels, and not in the heap.
+func (n *Network) Buffered() (bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		bytes += c.out.buffered
+	}
+	return bytes
 }

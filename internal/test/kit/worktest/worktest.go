@@ -22,12 +22,18 @@ type Steps struct {
 }
 
 // Measure returns the steps that all goroutines take while f runs.
-func Measure(f func()) Steps {
+func Measure(f func()) Steps { return sample(1, f) }
+
+// Estimate is Measure for millions of steps. It is much faster, because it finds out for only one step in
+// about a thousand where that runs.
+func Estimate(f func()) Steps { return sample(1021, f) }
+
+func sample(period int64, f func()) Steps {
 	var loop, all atomic.Int64
 	defer work.Observe(func(steps int) {
-		all.Add(int64(steps))
-		if isInLoop() {
-			loop.Add(int64(steps))
+		sum := all.Add(int64(steps))
+		if samples := sum/period - (sum-int64(steps))/period; samples > 0 && isInLoop() {
+			loop.Add(samples * period)
 		}
 	})()
 	f()

@@ -63,6 +63,9 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	if err != nil {
 		return err
 	}
+	if err := u.checkCost(steps); err != nil {
+		return err
+	}
 
 	for i := range steps {
 		if !u.mayTake(v, &steps[i]) {

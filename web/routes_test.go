@@ -20,6 +20,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/audit"
 	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/test/extremes"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
 	"github.com/ha/doozer/store"
@@ -39,6 +40,18 @@ func routes(t *testing.T, s *Server, ask func(pattern string, r *http.Request)) 
 		r.Header.Set("Content-Type", "application/json")
 		ask(pattern, r)
 	}
+}
+
+// TestExtremeRequests in package extremes can try only the routes that it knows.
+func TestEachRouteHasAGenerator(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	s, err := New(Config{Store: w.Store, Node: lone{w}})
+	assert.Equal(t, nil, err)
+	routes(t, s, func(pattern string, _ *http.Request) {
+		if !extremes.HasRoute(pattern) {
+			t.Errorf("the route %s needs a row in internal/test/extremes/http.go", pattern)
+		}
+	})
 }
 
 // Every address requires a secret, and refuses a wrong one. Health checks are the exception: see

@@ -150,6 +150,9 @@ type options struct {
 	healthWithin               time.Duration   // the timeout of health checks; 0 (the default) except in tests
 	logQueue                   *logqueue.Queue // the server's non-blocking standard error
 
+	// dial connects to nodes. It is nil, the default, except in tests.
+	dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	// These options apply only if a node has started the gateway.
 	parent    *parent // nil for a standalone gateway
 	certsOnly bool    // -etcdcerts: a client with a valid certificate needs no login
@@ -348,7 +351,7 @@ func (opt *options) clientConfig(log *slog.Logger) client.Config {
 	if opt.parent != nil {
 		return opt.parent.clientConfig(log)
 	}
-	return opt.file.Apply(client.Config{TLS: opt.tls, Patient: true, Log: log}.WithEnv(os.Getenv).Revealed())
+	return opt.file.Apply(client.Config{TLS: opt.tls, Patient: true, Log: log, DialContext: opt.dial}.WithEnv(os.Getenv).Revealed())
 }
 
 // secrets returns the secret that this program presents to the cluster, and during a rotation the

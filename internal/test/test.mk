@@ -268,11 +268,12 @@ sim:
 
 # Give each random test fresh seeds. Many tests take their time in turn, so there is no timeout.
 soak: SOAK = $(TEST) -timeout 0 -p 1
-soak: SIMULATORS += ./peer/internal/recovery
+soak: SIMULATORS += ./peer/internal/recovery ./internal/test/extremes
 soak:
 	$(GO) $(SOAK) -v $(call seeded_in,$(SIMULATORS)) -simtime $(SIMTIME)
 	$(GO) $(SOAK) $(call seeded_in,$(filter-out $(SIMULATORS),$(PACKAGES))) -simtime $(MODELTIME)
 	$(GO) -C $(ETCD) $(SOAK) $(call seeded_in,$(ETCD_PACKAGES)) -simtime $(MODELTIME)
+	$(GO) -C $(ETCD) $(SOAK) -count=1 -v -run TestExtremeCalls . -simtime $(SIMTIME)
 	$(GO) -C $(EXT) $(SOAK) $(call seeded_in,$(abspath $(EXT)/clients $(EXT)/robustness)) -simtime $(MODELTIME)
 	$(GO) $(SOAK) -count=1 -v ./internal/test/commandmutants -plant
 	$(MAKE) shortchaos STORM_SEED= OUTAGE_SEED=

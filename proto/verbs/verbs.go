@@ -17,7 +17,8 @@
 //     store/format.go.
 //  5. client/verbs.go: a method.
 //  6. cmd/doozer: a subcommand. Its verbs.go has the steps.
-//  7. Tests for each of these, its rules in doc/proto.md, and a line in the changelog.
+//  7. Tests for each of these, a generator in internal/test/extremes/tcp.go, its rules in doc/proto.md,
+//     and a line in the changelog.
 //
 // Some verbs need more:
 //

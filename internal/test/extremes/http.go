@@ -1,0 +1,261 @@
+package extremes
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
+)
+
+// route describes the requests of an HTTP route.
+type route struct {
+	kind Kind
+	// fields names the keys of httpFields. Those that end in "!" are always sent, and the others sometimes. In
+	// "name=key", the field has another name than its generator.
+	fields string
+	body   func(*Source) []byte
+}
+
+const (
+	readFields  = " at rev local limit after"
+	writeFields = " durable id Doozer-Reason"
+)
+
+// routes has the generator of each route, by its pattern. All static files share one.
+var routes = map[string]route{
+	"GET /{$}":             {},
+	"GET /static/":         {},
+	"GET /events":          {fields: "Last-Event-ID"},
+	"GET /readyz":          {fields: "verbose"},
+	"GET /metrics":         {kind: Refused},
+	"GET /v1/cluster":      {},
+	"GET /v1/health":       {},
+	"GET /v1/stats":        {},
+	"GET /v1/openapi.json": {},
+	"GET /v1/stamp":        {},
+	"GET /v1/clients":      {kind: Refused, fields: "limit"},
+	"GET /v1/access":       {fields: "path! below"},
+
+	"GET /v1/files/{path...}":    {fields: "newer=rev wait" + readFields},
+	"PUT /v1/files/{path...}":    {Filling, "ttl session If-Match" + writeFields, (*Source).Value},
+	"DELETE /v1/files/{path...}": {fields: "recurse If-Match" + writeFields},
+	"POST /v1/txn":               {Rich, "Doozer-Note Doozer-Tag" + writeFields, transactionBody},
+
+	"GET /v1/walk":          {kind: Rich, fields: "glob! values" + readFields},
+	"GET /v1/watch":         {fields: "glob! rev page Last-Event-ID Doozer-Beat-Ms=wait Doozer-Seen=rev"},
+	"POST /v1/watches":      {body: watchesBody},
+	"GET /v1/changes":       {fields: "glob! except=glob clients journal before=rev skip=limit local limit"},
+	"GET /v1/last-change":   {fields: "path=directory!"},
+	"GET /v1/undo-plan":     {fields: "path=directory! to=rev! after"},
+	"GET /v1/transfer-plan": {fields: "from=directory! to=path! move expose"},
+	"GET /v1/search":        {fields: "text! glob" + readFields},
+	"GET /v1/export":        {fields: "path=directory! at local"},
+	"POST /v1/check-edit":   {fields: "path=document!", body: (*Source).Value},
+
+	"GET /v1/services":            {fields: "service=directory tag=text gone local"},
+	"GET /v1/prometheus-sd":       {fields: "service=directory dir=directory"},
+	"POST /v1/drains/{path...}":   {fields: "host=text ttl force id Doozer-Reason"},
+	"DELETE /v1/drains/{path...}": {fields: "host=text id Doozer-Reason"},
+
+	"POST /v1/sessions":              {fields: "lease=wait label id"},
+	"PUT /v1/sessions/{session}":     {fields: "Doozer-Lease-Ms=wait"},
+	"DELETE /v1/sessions/{session}":  {fields: "revoke id"},
+	"GET /v1/locks/{path...}":        {fields: "token=rev wait local"},
+	"POST /v1/locks/{path...}":       {fields: "session! wait id holders", body: (*Source).Value},
+	"DELETE /v1/locks/{path...}":     {fields: "session! token=rev id"},
+	"GET /v1/elections/{path...}":    {fields: "token=rev wait local"},
+	"POST /v1/elections/{path...}":   {fields: "session! wait id", body: (*Source).Value},
+	"DELETE /v1/elections/{path...}": {fields: "session! token=rev id"},
+}
+
+// HasRoute reports whether there is a generator for a pattern of the HTTP server.
+func HasRoute(pattern string) bool {
+	_, ok := routes[pattern]
+	return ok || strings.HasPrefix(pattern, "GET /static/")
+}
+
+// httpFields has the generators of parameters, and of headers, whose names begin with a capital. A parameter
+// without one is a switch.
+var httpFields = map[string]func(*Source) any{
+	"path":      func(s *Source) any { return s.Path() },
+	"after":     func(s *Source) any { return s.Path() },
+	"directory": func(s *Source) any { return s.Directory() },
+	"document":  func(s *Source) any { return s.Path() + OneOf(s, "", ".json", ".yaml", ".toml") },
+	"glob":      func(s *Source) any { return s.Glob() },
+	"session":   func(s *Source) any { return s.Session() },
+	"id":        func(s *Source) any { return s.WriteID() },
+	"rev":       func(s *Source) any { return s.Rev() },
+	"at":        func(s *Source) any { return OneOf[any](s, s.Rev(), "1s", "1h") },
+	"limit":     func(s *Source) any { return s.Amount(10_000) },
+	"wait":      func(s *Source) any { return s.Amount(55_000) },
+	"holders":   func(s *Source) any { return s.Amount(client.MaxHolders) },
+	"ttl":       func(s *Source) any { return OneOf(s, "1s", "1s", "1h") },
+	"text":      func(s *Source) any { return s.Text(store.MaxPath) },
+	"label":     func(s *Source) any { return s.Text(200) },
+
+	"Last-Event-ID": func(s *Source) any { return s.Rev() },
+	"If-Match":      func(s *Source) any { return OneOf(s, "*", `"`+strconv.FormatInt(s.Rev(), 10)+`"`) },
+	"Doozer-Reason": func(s *Source) any { return url.PathEscape(s.Text(client.MaxReason)) },
+	"Doozer-Note":   func(s *Source) any { return base64.StdEncoding.EncodeToString([]byte(s.Text(900))) },
+	"Doozer-Tag":    func(s *Source) any { return base64.StdEncoding.EncodeToString([]byte(s.Text(20))) },
+}
+
+// transactionBody returns the steps of the verb TXN as JSON.
+func transactionBody(s *Source) []byte {
+	var list []map[string]any
+	for _, st := range steps(s) {
+		op := strings.ReplaceAll(strings.ToLower(st.GetKind().String()), "_", "-")
+		fields := map[string]any{"op": op, "path": st.GetPath()}
+		if st.Rev != nil && st.GetKind() != proto.Step_DEL_RANGE {
+			fields["rev"] = st.GetRev()
+		}
+		if st.Value != nil {
+			fields["base64"] = st.Value
+		}
+		if st.From != nil {
+			fields["from"], fields["to"] = st.GetFrom(), st.GetTo()
+		}
+		if st.Of != nil {
+			fields["of"], fields["is"] = strings.ToLower(st.GetOf().String()), OneOf(s, "!=", "<=", "=")
+		}
+		list = append(list, fields)
+	}
+	return toJSON(map[string]any{"steps": list})
+}
+
+func watchesBody(s *Source) []byte {
+	var list []map[string]string
+	s.Repeat(1024, func() {
+		watch := map[string]string{"glob": s.Glob()}
+		if s.OneIn(4) {
+			watch["after"] = strconv.FormatInt(s.Rev(), 10)
+		}
+		list = append(list, watch)
+	})
+	return toJSON(map[string]any{"watches": list})
+}
+
+// Routes returns a call for each route of the HTTP server at addr.
+func (c *Cluster) Routes(addr string) (calls []Call) {
+	stamp := c.fetchStamp(addr)
+	dial := func(answers *Answers) (Conn, error) {
+		nc, err := c.Dial(addr)
+		if err != nil {
+			return nil, err
+		}
+		if answers != nil {
+			go readHTTP(nc, answers)
+		}
+		return httpConn{nc, stamp}, nil
+	}
+	for _, pattern := range slices.Sorted(maps.Keys(routes)) {
+		calls = append(calls, Call{pattern, routes[pattern].kind, dial})
+	}
+	return calls
+}
+
+// fetchStamp returns the stamp that a write with an id needs.
+func (c *Cluster) fetchStamp(addr string) string {
+	web := http.Client{Transport: &http.Transport{DialContext: virtual.Dialer(c.t), DisableKeepAlives: true}}
+	r, err := web.Get("http://" + User + ":" + Secret + "@" + addr + "/v1/stamp")
+	assert.Equal(c.t, nil, err)
+	defer r.Body.Close()
+	var answer struct{ Stamp string }
+	assert.Equal(c.t, nil, json.NewDecoder(r.Body).Decode(&answer))
+	assert.NotEqual(c.t, "", answer.Stamp)
+	return answer.Stamp
+}
+
+func readHTTP(nc net.Conn, answers *Answers) {
+	in := bufio.NewReader(nc)
+	for r, err := http.ReadResponse(in, nil); err == nil; r, err = http.ReadResponse(in, nil) {
+		answers.Note(r.StatusCode < http.StatusBadRequest, 0)
+		n, err := io.Copy(io.Discard, r.Body)
+		if answers.bytes.Add(n); err != nil {
+			return
+		}
+	}
+}
+
+// httpConn pipelines requests of HTTP/1.1.
+type httpConn struct {
+	net.Conn
+	stamp string
+}
+
+// Send implements Conn.
+func (c httpConn) Send(pattern string, s *Source) (int, error) {
+	method, path, _ := strings.Cut(pattern, " ")
+	switch prefix, name, _ := strings.Cut(path, "{"); {
+	case name == "path...}":
+		path = prefix + OneOf(s, s.Path(), s.Path(), s.Path(), s.Directory())[1:]
+	case name == "session}":
+		path = prefix + s.Session()
+	case path == "/static/":
+		path += "openapi.json" // the largest file
+	default:
+		path = prefix
+	}
+
+	query, header := drawFields(s, routes[pattern].fields)
+	if query.Has("id") {
+		query.Set("stamp", c.stamp)
+	}
+	var body []byte
+	if draw := routes[pattern].body; draw != nil {
+		body = draw(s)
+		header.Set("Content-Type", "application/json")
+	}
+	q, err := http.NewRequest(method, "http://localhost", bytes.NewReader(body))
+	if err != nil {
+		return 0, err
+	}
+	q.URL.Path, q.URL.RawQuery, q.Header = path, query.Encode(), header
+	q.SetBasicAuth(User, Secret)
+	var out bytes.Buffer
+	if err := q.Write(&out); err != nil {
+		return 0, err
+	}
+	return Write(c.Conn, out.Bytes())
+}
+
+// drawFields draws the parameters and headers of route.fields.
+func drawFields(s *Source, fields string) (url.Values, http.Header) {
+	query, header := make(url.Values), make(http.Header)
+	for field := range strings.FieldsSeq(fields) {
+		field, isRequired := strings.CutSuffix(field, "!")
+		if !isRequired && !s.OneIn(5) {
+			continue
+		}
+		name, key, isRenamed := strings.Cut(field, "=")
+		if !isRenamed {
+			key = name
+		}
+		value := "1"
+		if draw := httpFields[key]; draw != nil {
+			value = fmt.Sprint(draw(s))
+		}
+		if name[0] < 'a' {
+			header.Set(name, value)
+		} else {
+			query.Set(name, value)
+		}
+	}
+	return query, header
+}

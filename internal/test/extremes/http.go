@@ -73,6 +73,7 @@ var routes = map[string]route{
 	"POST /v1/drains/{path...}":   {fields: "host=text ttl force id Doozer-Reason"},
 	"DELETE /v1/drains/{path...}": {fields: "host=text id Doozer-Reason"},
 
+	"GET /v1/sessions":               {fields: "filter=text local"},
 	"POST /v1/sessions":              {fields: "lease=wait label id"},
 	"PUT /v1/sessions/{session}":     {fields: "Doozer-Lease-Ms=wait"},
 	"DELETE /v1/sessions/{session}":  {fields: "revoke id"},

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -167,7 +166,7 @@ func renewEach(
 ) error {
 	renewals, ctx := errgroup.WithContext(stream.Context())
 	renewals.SetLimit(maxRenewals)
-	var sending sync.Mutex
+	var sending sendLock
 	for {
 		var q *pb.LeaseKeepAliveRequest
 		if err := ReceiveUntil(ctx, func() (err error) { q, err = stream.Recv(); return err }); err != nil {

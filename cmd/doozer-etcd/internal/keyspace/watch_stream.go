@@ -42,7 +42,7 @@ type watchStream struct {
 	wake    chan struct{}  // wakes sendAll when there may be something to send; capacity 1
 	running sync.WaitGroup // counts the goroutines of sendAll and readOlder
 
-	sending sync.Mutex
+	sending sendLock
 
 	// Protected by feed.mu.
 	watches map[int64]*watch
@@ -463,3 +463,19 @@ func (ws *watchStream) reportQuiet() error {
 	}
 	return nil
 }
+
+// sendLock is held during a send, which lasts until the client reads. Unlike sync.Mutex, it lets the virtual
+// time of tests pass while a goroutine waits for it. The zero value is unlocked.
+type sendLock struct {
+	once sync.Once
+	held chan struct{}
+}
+
+// Lock implements sync.Locker.
+func (l *sendLock) Lock() {
+	l.once.Do(func() { l.held = make(chan struct{}, 1) })
+	l.held <- struct{}{}
+}
+
+// Unlock implements sync.Locker.
+func (l *sendLock) Unlock() { <-l.held }

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/test/extremes"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -60,7 +61,13 @@ func generators() map[string]generator {
 	leader := func(s *source) *v3electionpb.LeaderKey {
 		return &v3electionpb.LeaderKey{Name: drawKey(s), Key: drawKey(s), Rev: s.Rev(), Lease: drawLease(s)}
 	}
-	logins := 0
+	// Virtual time stops while a call waits for a lock or a leader, because etcd's Go client then selects on a
+	// global channel. So does a login that waits for another one with the same password. Unique names avoid both.
+	serial := 0
+	unique := func(name []byte) []byte {
+		serial++
+		return strconv.AppendInt(append(name, '-'), int64(serial), 10)
+	}
 	all := map[string]generator{
 		"KV/Range":       {extremes.Rich, func(s *source) proto.Message { return drawRange(s) }},
 		"KV/RangeStream": ordinary(func(s *source) proto.Message { return drawRange(s) }),
@@ -79,24 +86,27 @@ func generators() map[string]generator {
 			return &pb.LeaseTimeToLiveRequest{ID: drawLease(s), Keys: true}
 		}),
 
-		"Lock/Lock":   ordinary(func(s *source) proto.Message { return &v3lockpb.LockRequest{Name: drawKey(s), Lease: drawLease(s)} }),
+		"Lock/Lock": ordinary(func(s *source) proto.Message {
+			return &v3lockpb.LockRequest{Name: unique(drawKey(s)), Lease: drawLease(s)}
+		}),
 		"Lock/Unlock": ordinary(func(s *source) proto.Message { return &v3lockpb.UnlockRequest{Key: drawKey(s)} }),
 		"Election/Campaign": ordinary(func(s *source) proto.Message {
-			return &v3electionpb.CampaignRequest{Name: drawKey(s), Lease: drawLease(s), Value: s.Value()}
+			return &v3electionpb.CampaignRequest{Name: unique(drawKey(s)), Lease: drawLease(s), Value: s.Value()}
 		}),
-		// The next three need the name or the key of a won election, which few shapes have.
+		// The next two need the name or the key of a won election, which few shapes have.
 		"Election/Proclaim": {extremes.Refused, func(s *source) proto.Message {
 			return &v3electionpb.ProclaimRequest{Leader: leader(s), Value: s.Value()}
 		}},
-		"Election/Leader":  {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
-		"Election/Observe": {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
-		"Election/Resign":  ordinary(func(s *source) proto.Message { return &v3electionpb.ResignRequest{Leader: leader(s)} }),
+		"Election/Leader": {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
+		// An accepted Observe always waits, so its requests exceed the limit.
+		"Election/Observe": {extremes.Refused, func(*source) proto.Message {
+			return &v3electionpb.LeaderRequest{Name: make([]byte, keyspace.MaxRequest)}
+		}},
+		"Election/Resign": ordinary(func(s *source) proto.Message { return &v3electionpb.ResignRequest{Leader: leader(s)} }),
 
 		"Maintenance/HashKV": {extremes.Refused, func(s *source) proto.Message { return &pb.HashKVRequest{Revision: s.Rev()} }},
 		"Auth/Authenticate": ordinary(func(s *source) proto.Message {
-			// Logins with the same wrong password would wait for a mutex, which stops virtual time.
-			logins++
-			wrong := s.Text(64<<10) + strconv.Itoa(logins)
+			wrong := string(unique([]byte(s.Text(64 << 10))))
 			return &pb.AuthenticateRequest{Name: extremes.User, Password: extremes.OneOf(s, extremes.Secret, wrong)}
 		}),
 	}
@@ -105,12 +115,12 @@ func generators() map[string]generator {
 	named := func(s *source) proto.Message {
 		return &grpc_health_v1.HealthCheckRequest{Service: extremes.OneOf(s, "", s.Text(1<<20))}
 	}
-	for name := range strings.FieldsSeq(`Lease/LeaseLeases Cluster/MemberList Maintenance/Status Maintenance/Alarm
+	for name := range strings.FieldsSeq(`Cluster/MemberList Maintenance/Status Maintenance/Alarm
 		Maintenance/Defragment Auth/AuthStatus Health/Check Health/List Health/Watch`) {
 		all[name] = ordinary(named)
 	}
 	for name := range strings.FieldsSeq(`Cluster/MemberAdd Cluster/MemberRemove Cluster/MemberUpdate Cluster/MemberPromote
-		Maintenance/Hash Maintenance/Snapshot Maintenance/MoveLeader Maintenance/Downgrade
+		Lease/LeaseLeases Maintenance/Hash Maintenance/Snapshot Maintenance/MoveLeader Maintenance/Downgrade
 		Auth/AuthEnable Auth/AuthDisable Auth/UserAdd Auth/UserGet Auth/UserList Auth/UserDelete Auth/UserChangePassword
 		Auth/UserGrantRole Auth/UserRevokeRole Auth/RoleAdd Auth/RoleGet Auth/RoleList Auth/RoleDelete
 		Auth/RoleGrantPermission Auth/RoleRevokePermission`) {

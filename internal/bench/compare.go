@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // record adds a value to a row, in the column that is being measured.
@@ -25,6 +26,8 @@ func (b *bench) stepsOf(ctx context.Context, part string, round int) (steps []st
 	switch part {
 	case "watch":
 		return []step{func(s *system, add record) error { return b.measureWatchers(ctx, s, add) }}
+	case writersSection:
+		return b.writersSteps(ctx, round)
 	case "kill":
 		return []step{func(s *system, add record) error { return s.killNode(ctx, add) }}
 	}
@@ -59,16 +62,30 @@ func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstandi
 	if outstanding == 1 {
 		return b.measureBriefly(ctx, s, k, lone, round)
 	}
+	at, err := b.fastestLevel(ctx, s, k, outstanding, round)
+	if err != nil {
+		return sample{}, err
+	}
+	return b.measureSustained(ctx, s, k, at, round)
+}
+
+// fastestLevel returns the level with the number of connections that is fastest for a system. The first
+// call tries them.
+func (b *bench) fastestLevel(ctx context.Context, s *system, k kind, outstanding, round int) (level, error) {
 	u := use{s.dir, k, outstanding}
-	if b.hasOld() {
-		u.on = "" // one number for both builds, because the trials are noisier than their difference
+	if b.hasOld() && s.name != etcdColumn {
+		// Both builds get one number, because the trials are noisier than their difference.
+		u.on = strings.TrimPrefix(strings.TrimPrefix(s.name, b.name), b.old.name)
 	}
 	if b.fastest[u] == 0 {
 		best := 0.0
 		for _, conns := range []int{3, 6, 12, 24, 48} {
+			if conns > outstanding {
+				break
+			}
 			got, err := b.measureBriefly(ctx, s, k, level{outstanding, conns}, round)
 			if err != nil {
-				return got, err
+				return level{}, err
 			}
 			if got.rate > best {
 				best, b.fastest[u] = got.rate, conns
@@ -76,7 +93,7 @@ func (b *bench) measureFastest(ctx context.Context, s *system, k kind, outstandi
 		}
 		b.printProgress("%s: %d connections are fastest for %d %ss", s.name, b.fastest[u], outstanding, k)
 	}
-	return b.measureSustained(ctx, s, k, level{outstanding, max(b.fastest[u], 1)}, round)
+	return level{outstanding, max(b.fastest[u], 1)}, nil
 }
 
 // compare returns a measurement that starts systems, and measures parts of them in turn. The table

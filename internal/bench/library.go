@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -63,7 +64,7 @@ func (l library) request(ctx context.Context, s *share, file int) error {
 	}
 
 	path, want := s.requests[file].path, s.requests[file].value
-	if s.kind == writes {
+	if s.kind == writes || s.kind == mixed && rand.N(10) == 0 {
 		return l.set(ctx, path, want)
 	}
 

@@ -21,6 +21,7 @@ type kind string
 const (
 	writes kind = "write"
 	reads  kind = "read"
+	mixed  kind = "mixed request" // nine reads for each write; only for loads with a client library
 )
 
 // load keeps requests outstanding on a system for some time, and measures the answers.

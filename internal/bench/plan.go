@@ -71,6 +71,7 @@ func (b *bench) plan() []section {
 			{row: someReadsRow, column: 2, to: 3, least: 1},
 			{row: loneWriteMicrosRow, column: 2, to: 3, most: 1},
 		}},
+		b.writersTable(),
 		b.valuesSection(),
 		b.etcdCallsSection(),
 		{failoverSection, failoverParts(), true, "", b.measureFailover, nil},

@@ -128,13 +128,8 @@ func (w *committer) commitBatch(ctx context.Context) (err error) {
 		return err
 	}
 
-	pause := w.every
-	if w.saved != nil {
-		pause = max(pause, memberPause(len(w.recs)))
-	}
-
 	clear(w.recs)
-	if left := pause - time.Since(begun); !more && left > 0 { // Pause to gather a batch, unless records already wait.
+	if left := w.every - time.Since(begun); !more && left > 0 { // Pause to gather a batch, unless records already wait.
 		wait.Sleep(ctx, left)
 	}
 	return nil

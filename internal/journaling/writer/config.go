@@ -28,7 +28,7 @@ type Config struct {
 	// certificate is verified for the host in Addr.
 	NodeCert string
 
-	CommitEvery   time.Duration     // the shortest time between two commits; commitPause and memberPause can raise it
+	CommitEvery   time.Duration     // the shortest time between two commits; a backup raises it to batchPause
 	SegmentBytes  int64             // a new segment begins after this size
 	SnapshotBytes int64             // a snapshot is due after changes of this size
 	SnapshotAge   time.Duration     // A snapshot is also due when the last one has this age.
@@ -71,9 +71,10 @@ type ServiceManager interface {
 	Stopping() error
 }
 
-// batchPause is the time from one batch to the next. Without it a busy cluster causes a thousand commits
-// a second. They take a third of the writer's CPU time, and the durable revision is not reported that
-// often.
+// batchPause is the time from one batch of a backup to the next. Without it a busy cluster causes a thousand
+// commits a second, which take a third of the writer's CPU time, although no client waits for them.
+// Clients do wait for a member's journal. So it has no pause, and its disk sets the pace: a batch is what
+// has arrived during the previous sync.
 const batchPause = 5 * time.Millisecond
 
 // commitPause returns the shortest time between two commits of a backup.

@@ -78,14 +78,6 @@ func isRoutineFile(path string) bool {
 	return ctl.IsRoutinePath(path) || top == ctl.Backups || top == ctl.Deletions
 }
 
-// memberPause returns the shortest time between two commits of a member's journal. It grows with the
-// number of records in the earlier commit. So a lone write waits for nothing, and a busy cluster costs
-// at most 200 commits a second.
-func memberPause(records int) time.Duration {
-	const perRecord = 50 * time.Microsecond
-	return min(time.Duration(records)*perRecord, batchPause)
-}
-
 // savedReport holds the revision that the journal of a member reports to the cluster.
 type savedReport struct {
 	journal string        // the journal's id

@@ -103,6 +103,19 @@ func (w *world) expectQuota() error {
 	return nil
 }
 
+// topUpTree adds small files until the tree has all the room that small disks give it. It then overwrites
+// a file, so that the newest snapshots have that whole tree.
+func (w *world) topUpTree() error {
+	err := w.writeLargeFile(0, smallDisk/40)
+	for number := 1000; err == nil; number++ {
+		err = w.writeLargeFile(number, smallDisk/400)
+	}
+	if !errors.Is(err, client.ErrQuota) {
+		return fmt.Errorf("a tree that grows on small disks gets %v, want over quota%s", err, w.problems())
+	}
+	return w.overwriteFile(smallDisk / 4)
+}
+
 // expectRoom expects that the tree can become larger than a small disk.
 func (w *world) expectRoom() error {
 	if err := w.writeLargeFiles(30); err != nil {

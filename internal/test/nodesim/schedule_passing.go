@@ -19,8 +19,8 @@ func (d *draft) drawPassingCause() {
 func (d *draft) drawShortage() {
 	all := d.layout.withJournals()
 	d.add(shrinkDisk.on(all), expectQuota.on(""))
-	if d.oneIn(2) { // Afterwards the newest snapshot has the whole tree.
-		d.add(overwriteHalf.on(""))
+	if !d.oneIn(4) {
+		d.add(topUpTree.on(""))
 	}
 	for range 1 + d.rand.IntN(2) {
 		disks := oneOf(d, all, all, d.some(all, 1+d.rand.IntN(len(all))))

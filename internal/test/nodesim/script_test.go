@@ -115,12 +115,12 @@ var scripts = []script{
 	},
 	{
 		name: "writes continue when another program has freed its space",
-		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), crowdDisk.on("a"), overwriteBlind.on(""),
-			repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
+		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), topUpTree.on(""), crowdDisk.on("a"),
+			overwriteBlind.on(""), repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
 	},
 	{
 		name: "writes continue when pruned files are closed",
-		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), overwriteHalf.on(""), holdSnapshot.on("a"),
+		scenario: on(one, shrinkDisk.on("a"), expectQuota.on(""), topUpTree.on(""), holdSnapshot.on("a"),
 			overwriteBlind.on(""), repairDisk.on("a"), expectServing.on("a"), overwriteHalf.on("")),
 	},
 	{

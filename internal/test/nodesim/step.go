@@ -128,6 +128,7 @@ const (
 	shrinkTree     action = "shrink the tree"
 	overwriteOften action = "overwrite a large file often"
 	overwriteHalf  action = "overwrite a large file with half of a small disk"
+	topUpTree      action = "top up the tree" // after expectQuota
 	overwriteBlind action = "overwrite a large file until the disks stall"
 	shrinkDisk     action = "shrink the disk of" // and wait until the nodes know
 )
@@ -261,6 +262,8 @@ func (w *world) do(s step) error {
 		return w.overwriteFile(smallDisk / 2)
 	case overwriteBlind:
 		w.log.add("operator", fmt.Sprint("the overwrites end with: ", w.overwriteFile(smallDisk/2)))
+	case topUpTree:
+		return w.topUpTree()
 	case expectQuota:
 		return w.expectQuota()
 	case expectRoom:

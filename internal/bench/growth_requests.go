@@ -96,6 +96,7 @@ func verbRows() []agedRow {
 		readAll("of the deleted files", ask("LOG", `path: "/gone"`, "/gone/{lastExpiring}")),
 		readOne("", ask("STATUS", "", "first_kept")),
 		readAll("with their sessions", ask("CLIENTS", "", "app")),
+		restricted(readOne("of one file", ask("EXPOSURE", `path: "/app" value: '[{"from": "/app/file", "to": "/app/moved"}]'`, ""))),
 		readOne("", ask("SELF", "", "")),
 		readOne("", ask("PROGRESS", "", "")),
 		readOne("", ask("ACCESS", `value: "{secret}"`, "")),

@@ -182,18 +182,21 @@ func (n *node) checkLostRevs(mutation []byte) error {
 	})
 }
 
-// refuseBeforeEnd refuses writes shortly before this node exits. While recovery is on, the status
-// reports of nodes and journals still pass, because the exiting member then waits for the journals to
-// save its last writes. So do its own writes in /ctl, because it may still have to give a slot to a spare.
+// refuseBeforeEnd refuses writes shortly before this node exits, except those that it needs while recovery
+// is on.
 func (n *node) refuseBeforeEnd(p *api.Proposal) error {
-	if !n.life.reached(phaseRefusing) {
-		return nil
-	}
-	isOwn := p.IsOwn && store.EachFileStepIs(p.Mutation, func(path string, _ int64) bool { return ctl.Contains(path) })
-	if recovery.IsOn(n.st.View()) && (isOwn || changesOnlyReports(p.Mutation)) {
+	if !n.life.reached(phaseRefusing) || recovery.IsOn(n.st.View()) && isNeededBeforeEnd(p) {
 		return nil
 	}
 	return api.ErrReadonly
+}
+
+// isNeededBeforeEnd reports whether an exiting member still needs a write. It waits for the journals to save
+// its last writes, so it needs the reports of nodes and journals. It may have to give a slot to a spare, so it
+// needs its own writes in /ctl. But it refuses renewals, so it must not end a session.
+func isNeededBeforeEnd(p *api.Proposal) bool {
+	isOfCluster := func(path string, _ int64) bool { return ctl.Contains(path) && !store.IsSession(path) }
+	return p.IsOwn && store.EachFileStepIs(p.Mutation, isOfCluster) || changesOnlyReports(p.Mutation)
 }
 
 // guardWrite adds a step to a user's write that fails if the user's file, and so the permissions, have

@@ -87,3 +87,20 @@ func TestOrdinaryWrites(t *testing.T) {
 		assert.T(t, !n.isOrdinary(&api.Proposal{Mutation: m, To: api.NewWaiter()}))
 	})
 }
+
+func TestWritesThatExitingMemberNeeds(t *testing.T) {
+	for _, c := range []struct {
+		path            string
+		isOwn, isNeeded bool
+	}{
+		{"/ctl/cal/0", true, true},
+		{"/ctl/cal/0", false, false},
+		{ctl.Saved + "/J", false, true},
+		{ctl.Sessions + "/s", true, false},
+		{"/a", true, false},
+	} {
+		m, err := store.EncodeTxn([]store.Step{{Kind: store.Del, Path: c.path, Rev: store.Clobber}})
+		assert.Equal(t, nil, err)
+		assert.Equal(t, c.isNeeded, isNeededBeforeEnd(&api.Proposal{Mutation: m, IsOwn: c.isOwn}), c)
+	}
+}

@@ -148,6 +148,9 @@ func (n *node) takeMemberChange(p *api.Proposal) error {
 	if !n.members.IsGuarded(p.Mutation) {
 		return nil
 	}
+	if err := n.refuseBeforeEnd(p); err != nil { // later, the change counts as this node's own write
+		return err
+	}
 	change := *p
 	begun := n.life.spawn(func() {
 		rev, err := n.changeMembers(&change)

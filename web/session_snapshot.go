@@ -55,6 +55,8 @@ func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	rq.keep(rq.cfg.Store.KeptByView(all))
+	defer rq.keep(store.Kept{})
 	cache := &rq.snapshots
 	release := cache.readers.take(rq.ctx, rq.who.Name())
 	if release == nil {
@@ -80,13 +82,14 @@ func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
 
 // checkVersion returns errSessionChanged unless a session has a version in the state all.
 func (rq *request) checkVersion(all store.View, name, version string) error {
+	v := rq.visible(all) // before the wait, so that the user is charged for the view meanwhile
 	release := rq.snapshots.readers.take(rq.ctx, rq.who.Name())
 	if release == nil {
 		return errSearchEnded
 	}
 	defer release()
 
-	s, err := readSnapshot(rq.visible(all), rq.who.User())
+	s, err := readSnapshot(v, rq.who.User())
 	if err != nil {
 		return err
 	}

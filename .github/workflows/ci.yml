@@ -22,7 +22,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # make tools installs Debian's packages
+      image: golang:1.27-bookworm # make tools installs Debian's packages
       options: --privileged --init # tests create namespaces, mounts and control groups
     env:
       TARGET: ${{ inputs.target }}

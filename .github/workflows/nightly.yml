@@ -30,7 +30,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # govulncheck also checks the standard library
       - run: make ${{ matrix.target }} FUZZTIME=2m
       - name: Keep the failing inputs
@@ -44,7 +44,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init # the fault tests create namespaces
     steps:
       - uses: actions/checkout@v5
@@ -64,7 +64,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # the manual names the versions in Debian 12
+      image: golang:1.27-bookworm # the manual names the versions in Debian 12
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -79,7 +79,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -98,7 +98,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init # the test boots systemd in namespaces
     steps:
       - uses: actions/checkout@v5

@@ -6,7 +6,7 @@
 RELEASED := $(shell sed -n 's/^const LatestRelease = "\(.\{8\}\).*/\1/p' internal/test/kit/testenv/release.go)
 
 # For the packages and the image. Builds of the same commit are identical.
-NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 SBOM      := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 VERSION   ?= $(shell internal/release/version.sh)
 STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)
@@ -16,7 +16,7 @@ ARCH      := $(shell $(GO) env GOARCH)
 
 # The oldest Go that builds packages, images and releases: it has the fixes to the standard library. An older one downloads it.
 # go.mod does not ask for it, so that other builds need no download.
-PATCHED_GO ?= go1.26.12
+PATCHED_GO ?= go1.27.5
 OLDER_GO    = $(shell printf '%s\n' $(PATCHED_GO) $(firstword $(shell $(GO) env GOVERSION)) | sort -V | head -n 1)
 TOOLCHAIN   = $(if $(filter $(PATCHED_GO),$(OLDER_GO)),,GOTOOLCHAIN=$(PATCHED_GO))
 

@@ -15,7 +15,7 @@ func TestFindsCallThatOnlyLinuxHas(t *testing.T) {
 	testenv.SkipIfRace(t)
 	t.Chdir(t.TempDir())
 	for path, text := range map[string]string{
-		"go.mod":    "module example.com/p\ngo 1.26",
+		"go.mod":    "module example.com/p\ngo 1.27",
 		"p.go":      "package p",
 		"p_test.go": "package p\nimport \"syscall\"\nfunc f() { syscall.Gettid() }",
 	} {

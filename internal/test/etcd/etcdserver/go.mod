@@ -1,8 +1,10 @@
 module go.etcd.io/etcd/server/v3
 
-go 1.26.0
+go 1.27.0
 
 require (
-	go.etcd.io/etcd/client/pkg/v3 v3.7.3
-	go.uber.org/zap v1.27.1
+	go.etcd.io/etcd/client/pkg/v3 v3.7.5
+	go.uber.org/zap v1.28.0
 )
+
+require go.uber.org/multierr v1.11.0 // indirect

@@ -39,7 +39,7 @@ func TestReleasedProgramsCompile(t *testing.T) {
 // Each case replaces a text in a small module. A change counts only if a user of client can see it.
 func TestPlantedChanges(t *testing.T) {
 	files := map[string]string{
-		"go.mod":               "module github.com/ha/doozer\ngo 1.26\n",
+		"go.mod":               "module github.com/ha/doozer\ngo 1.27\n",
 		"peer/doozertest/a.go": "package doozertest\nfunc Start() {}\n",
 		"client/a.go": `package client
 			import "github.com/ha/doozer/proto"

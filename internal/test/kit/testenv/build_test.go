@@ -28,9 +28,9 @@ func TestTrackSourcesInOtherModule(t *testing.T) {
 		assert.Equal(t, nil, os.Chtimes(path, old, old))
 	}
 
-	write("go.mod", "module example.com/outer\n\ngo 1.26\n")
+	write("go.mod", "module example.com/outer\n\ngo 1.27\n")
 	write("program/main.go", "package main\n\nfunc main() {}\n")
-	write("inner/go.mod", "module example.com/outer/inner\n\ngo 1.26\n")
+	write("inner/go.mod", "module example.com/outer/inner\n\ngo 1.27\n")
 	write("inner/build.go", string(build))
 	write("inner/program_test.go", `package testenv
 

@@ -100,11 +100,11 @@ func expireMany(t *testing.T, members int) {
 func TestExpiryWhileClearing(t *testing.T) {
 	const lease, links = proto.MinLease, 400_000 / slowdown
 	nodes := ephemeralCluster(t, 1, links, true, func(i int) (path, session string) {
-		return fmt.Sprintf("/services/%03d/%04d", i/1000, i%1000), "somebody"
+		return fmt.Sprintf("/workers/%03d/%04d", i/1000, i%1000), "somebody"
 	})
 	c := nodes[0].dial(t)
 	setLease(t, c, lease)
-	assert.T(t, here(nodes[0], "/ctl/link/services/000/0999"))
+	assert.T(t, here(nodes[0], "/ctl/link/workers/000/0999"))
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

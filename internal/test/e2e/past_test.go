@@ -52,7 +52,7 @@ func TestPastFromTheJournal(t *testing.T) {
 		assert.T(t, err != nil && strings.Contains(out, "the history of this node, which begins at") &&
 			strings.Contains(out, "the journal begins at"), out)
 		out, err = doozer("log", "/config")
-		assert.T(t, err == nil && strings.Count(out, " set /config/title 3 127.0.0.1\n") == 2, out, err)
+		assert.T(t, err == nil && strings.Count(out+"\n", " set /config/title 3 127.0.0.1\n") == 2, out, err)
 		out, err = doozer("log", "-since", at, "/config/title")
 		assert.T(t, err == nil && strings.Count(out, " set ") == 1, out, err)
 		n.Kill()

@@ -104,7 +104,7 @@ func TestIndentedEtcdAnswer(t *testing.T) {
 		assert.Equal(t, 4, len(read(text+text).Files))
 
 		_, err := Read(strings.NewReader(text[:len(text)-2]), "in")
-		assert.Equal(t, "in: unexpected EOF", fmt.Sprint(err))
+		assert.Equal(t, "in: unexpected end of JSON input", fmt.Sprint(err))
 	}
 	_, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in")
 	assert.T(t, errors.Is(err, errNoEtcdKeys), err)

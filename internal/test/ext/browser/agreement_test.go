@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
@@ -194,9 +195,7 @@ func TestBrowserAgreesWithDoozer(t *testing.T) {
 	d.admin.visit("#services")
 	d.user.visit("#services")
 
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := modeltest.Rand(t).Rand
 	for range 10 {
 		for range 8 {
 			assert.Equal(t, nil, changeAtRandom(t.Context(), db, rng))

@@ -35,7 +35,7 @@ func TestClusterSecurity(t *testing.T) {
 				assert.Equal(t, nil, err)
 				assert.T(t, cfg.ClientFile != nil)
 				cfg.ClientFile = nil // a login does not follow its file
-				assert.Equal(t, c.User.Config(), cfg)
+				assert.Equal(t, c.User.Config(), cfg.Revealed())
 				assert.Equal(t, c.User.Addr, addr)
 				assert.Equal(t, security == TLS, cfg.TLS.CA != "")
 			}

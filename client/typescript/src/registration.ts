@@ -196,7 +196,7 @@ export class Registration<C extends Requester = WholeClient> {
       if (!file) continue;
       // A file without a session may be this registration's own, restored from a backup. It counts as such if its value is the same.
       const isOwn = owner ? this.names.includes(owner.text) : path !== this.path || isSame(file, this);
-      if (!isOwn && owner && (await this.isPredecessor(owner))) break;
+      if (!isOwn && owner && (await this.#isPredecessor(owner))) break;
       if (!isOwn) {
         this.replaced = true;
         return this.close();
@@ -214,7 +214,7 @@ export class Registration<C extends Requester = WholeClient> {
   }
 
   /** Tells whether another program's link is one that a forced quorum or a restore has brought back: see doc/dev/libraries.md. */
-  private async isPredecessor(owner: File): Promise<boolean> {
+  async #isPredecessor(owner: File): Promise<boolean> {
     const hasTtl = owner.text.startsWith("for ");
     return owner.rev < this.rev || (!hasTtl && !(await this.read("/ctl/sess/" + owner.text)));
   }

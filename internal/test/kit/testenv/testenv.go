@@ -33,8 +33,8 @@ const (
 func NeedsTool(t testing.TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if !HasTool(t, name) {
-			t.Skip("this test needs " + name)
+		if missing := findMissing(name); missing != "" {
+			SkipWithout(t, missing)
 		}
 	}
 }
@@ -43,11 +43,29 @@ func NeedsTool(t testing.TB, names ...string) {
 // it continues.
 func HasTool(t testing.TB, name string) bool {
 	t.Helper()
-	_, err := exec.LookPath(name)
-	if err != nil {
-		recordSkipped(t, name)
+	missing := findMissing(name)
+	if missing != "" {
+		recordSkipped(t, missing)
 	}
-	return err == nil
+	return missing == ""
+}
+
+// minNodeJS is the oldest major version of Node.js that the client for TypeScript supports.
+const minNodeJS = 26
+
+// findMissing returns what the machine lacks for a test that runs a program, or "".
+func findMissing(program string) string {
+	if _, err := exec.LookPath(program); err != nil {
+		return program
+	}
+	if program == "node" {
+		var major int
+		out, _ := exec.Command(program, "--version").Output() // a failure leaves no version
+		if _, err := fmt.Sscanf(string(out), "v%d.", &major); err != nil || major < minNodeJS {
+			return fmt.Sprintf("Node.js %d or newer", minNodeJS)
+		}
+	}
+	return ""
 }
 
 // NeedsLoopbackRange skips the test if 127.0.0.1 is the only loopback address, as on macOS.

@@ -44,6 +44,15 @@ func TestNeedsTool(t *testing.T) {
 	}
 }
 
+func TestOldNodeJSCountsAsMissing(t *testing.T) {
+	for version, want := range map[string]string{"v24.9.0": "Node.js 26 or newer", "v26.0.0": "", "v100.1.0": ""} {
+		dir := t.TempDir()
+		assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, "node"), []byte("#!/bin/sh\necho "+version), 0o700))
+		t.Setenv("PATH", dir)
+		assert.Equal(t, want, findMissing("node"), version)
+	}
+}
+
 // Tests on one machine add to the file in turn.
 func TestSkipWithout(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "skipped")

@@ -28,6 +28,9 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
@@ -53,7 +56,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
       - run: make tools
@@ -70,6 +73,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
       - run: make recipe-tools
@@ -85,6 +91,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2 # for kube-apiserver
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

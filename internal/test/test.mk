@@ -80,14 +80,14 @@ SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs cl
 	-needs more-clients=python3,node -needs browser=chromium,chromium-browser,google-chrome
 
 # The Debian packages with the tools that some parts need.
-TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx nodejs openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop python3-venv rpm shellcheck spin systemd unbound zsh
+TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop python3-venv rpm shellcheck spin systemd unbound zsh
 
 # The further packages of `make recipes` and `make etcd-proof`.
 RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna
 
 # The checkers and tools that Debian lacks, and the folder in which `make tools` installs them.
 RUFF         := ruff==0.16.9
-NPM_CHECKERS := @biomejs/biome@2.6.11 typescript@5.9.3 @types/node@20.19.0
+NPM_CHECKERS := @biomejs/biome@2.6.13 typescript@7.1.2 @types/node@26.6.13
 CONDA_TOOLS  := actionlint==1.7.12 kubernetes-helm==4.2.0 kubernetes-server==1.34.3 kubernetes-client==1.34.3
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
@@ -136,12 +136,12 @@ test-all: export RACED := $(shell command -v $(firstword $(shell $(GO) env CC)))
 test-all:
 	@$(SUITE) $(ALL_PARTS)
 
-# Install the tools that some tests need, on Debian, as root. Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
+# Install the tools that some tests need, on Debian, as root. Node.js must be installed already, since Debian's is too old.
+# Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
 # A file notes the installed versions, since micromamba can take minutes to load its index.
 tools:
 	dpkg -s $(TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(TOOLS); }
-	command -v npm >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends npm
 	npm install --global --prefix $(CHECKERS) --ignore-scripts --no-audit --no-fund $(NPM_CHECKERS)
 	command -v resolvectl >/dev/null || $(MAKE) $(CHECKERS)/bin/resolvectl
 	set -e; cd $(CHECKERS); if command -v micromamba >/dev/null; then \

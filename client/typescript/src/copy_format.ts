@@ -1,7 +1,7 @@
 // The text of a mirror's saved copy. doc/proto.md describes it.
 
 import type { File } from "./files.js";
-import { toBase64, valueIn } from "./values.js";
+import { valueIn } from "./values.js";
 import { newFile } from "./walk.js";
 
 /** Identifies the mirror that a saved copy belongs to. A copy is used only for the same glob, user and cluster. */
@@ -74,7 +74,7 @@ function encodeValue(value: Uint8Array): { value: string } | { base64: string } 
   try {
     return { value: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(value) };
   } catch {
-    return { base64: toBase64(value) };
+    return { base64: value.toBase64() };
   }
 }
 

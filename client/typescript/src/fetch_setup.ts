@@ -5,17 +5,30 @@ import { importBuiltin } from "./disk.js";
 import { idleTime } from "./timeouts.js";
 
 /** Matches the source text of the global `fetch`, as Node.js ships it. tests/node_sources.mjs checks that. */
-export const builtInSource = /require\('internal\/deps\/undici\/undici'\)|lazyUndici\(\)\.fetch\(/;
+export const builtInSource = /require\('internal\/deps\/undici\/undici'\)/;
 const channelNames = ["request:create", "request:bodySent", "request:headers", "request:trailers", "request:error", "client:sendHeaders"];
-const [olderKey, newerKey] = [Symbol.for("undici.globalDispatcher.1"), Symbol.for("undici.globalDispatcher.2")];
+const dispatcherKey = Symbol.for("undici.globalDispatcher.2");
 
 /** A dispatcher owns the connections of `fetch`. Proxies, mocks and TLS settings replace the global dispatcher. */
 export interface Dispatcher {
-  dispatch: unknown;
+  dispatch(request: object, handler: unknown): boolean;
+  isMockActive?: boolean | undefined;
   close(): Promise<void>;
 }
 
-const globals = globalThis as unknown as Record<symbol, Dispatcher | undefined> & { process?: Partial<Record<"env" | "versions", Record<string, string>>> };
+const globals = globalThis as unknown as Record<symbol, Dispatcher | undefined> & { process?: { env?: Record<string, string> } };
+
+/**
+ * Reports whether `send` is the `fetch` of Node.js. In a context of node:vm, `fetch` is no instance of `Function`. Such a `fetch` counts as
+ * customized, because it uses the dispatcher of the main context, which cannot be inspected from here.
+ */
+const isBuiltIn = (send: unknown): boolean => send instanceof Function && builtInSource.test(Function.prototype.toString.call(send));
+
+/** Returns the global dispatcher of the `fetch` of Node.js. */
+function globalDispatcher(): Dispatcher | undefined {
+  void new Headers(); // This makes Node.js load `fetch`, and create the default agent.
+  return globals[dispatcherKey];
+}
 
 /** Reports whether a dispatcher is absent, or is a plain `Agent` of undici, the HTTP library of Node.js, without any settings. */
 function isDefaultAgent(agent: Dispatcher | undefined): boolean {
@@ -31,8 +44,8 @@ function isDefaultAgent(agent: Dispatcher | undefined): boolean {
  */
 export class FetchSetup {
   /**
-   * The `fetch` function and the global dispatchers for which `wasDefault` was computed. The field is private with "#", so that loggers
-   * cannot reach the dispatchers' open requests with their secrets.
+   * The `fetch` function and the global dispatcher for which `wasDefault` was computed. The field is private with "#", so that loggers
+   * cannot reach the dispatcher's open requests with their secrets.
    */
   #checked: unknown[] = [];
   private wasDefault = false;
@@ -41,15 +54,10 @@ export class FetchSetup {
 
   /** Whether `fetch` is that of Node.js, connects directly, and verifies certificates with the CAs of the process. */
   get isDefault(): boolean {
-    const present = [globalThis.fetch, globals[olderKey], globals[newerKey]] as const;
-    if (present.some((part, at) => part !== this.#checked[at])) {
-      const [send, older, newer] = present;
-      // In a context of node:vm, `fetch` is no instance of `Function`. Such a `fetch` counts as customized, because it uses the dispatcher
-      // of the main context, which cannot be inspected from here.
-      const isBuiltIn = send instanceof Function && builtInSource.test(Function.prototype.toString.call(send));
-      const wrapsNewer = newer !== undefined && older?.constructor?.name === "Dispatcher1Wrapper";
-      this.wasDefault = isBuiltIn && isDefaultAgent(newer) && (wrapsNewer || isDefaultAgent(older));
-      this.#checked = [...present];
+    const [send, agent] = [globalThis.fetch, globals[dispatcherKey]];
+    if (send !== this.#checked[0] || agent !== this.#checked[1]) {
+      this.wasDefault = isBuiltIn(send) && isDefaultAgent(agent);
+      this.#checked = [send, agent];
     }
     return this.wasDefault && globals.process?.env?.["NODE_TLS_REJECT_UNAUTHORIZED"] !== "0";
   }
@@ -81,14 +89,18 @@ async function findObservers(): Promise<(() => boolean)[]> {
 }
 
 /**
- * Returns a new dispatcher like the default one of `fetch`, but with separate connections. Tracers of `fetch` see its requests too. Returns
- * undefined if the runtime's `fetch` could not use such a dispatcher.
+ * Returns the option that keeps the `fetch` of Node.js from choosing HTTP/2, which a proxy may offer. Over HTTP/2, neither an abort nor
+ * "Connection: close" ends a connection, so each further attempt would reach the same failed node. A replaced `fetch` gets no option,
+ * because the option could override the dispatcher that the program adds.
  */
+export function overHTTP1(): { dispatcher?: Omit<Dispatcher, "close"> } {
+  const agent = isBuiltIn(globalThis.fetch) && globalDispatcher();
+  if (!agent) return {};
+  return { dispatcher: { isMockActive: agent.isMockActive, dispatch: (request, handler) => agent.dispatch({ ...request, allowH2: false }, handler) } };
+}
+
+/** Returns a new dispatcher like the default one of `fetch`, but with separate connections. Tracers of `fetch` see its requests too. */
 export function newDispatcher(): Dispatcher | undefined {
-  void new Headers(); // This makes Node.js load `fetch`, and create the default agent.
-  const agent = globals[newerKey] ?? globals[olderKey];
-  const servesBothVersions = agent === globals[olderKey];
-  // Version 8 of undici changed the interface of dispatchers, so an older `fetch` cannot use a newer agent.
-  const isOfRuntime = Number.parseInt(globals.process?.versions?.["undici"] ?? "0", 10) >= 8;
-  return agent && (servesBothVersions || isOfRuntime) ? Reflect.construct(agent.constructor, [{ keepAliveTimeout: idleTime }]) : undefined;
+  const agent = globalDispatcher();
+  return agent && Reflect.construct(agent.constructor, [{ keepAliveTimeout: idleTime, allowH2: false }]);
 }

@@ -4,7 +4,7 @@ import { Names } from "./names.js";
 import { checkOptionNames, isPlainObject, warnOfSeconds } from "./slips.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
-import { decode, toBase64 } from "./values.js";
+import { decode } from "./values.js";
 
 /** Finds out whether a registered service works. */
 export interface HealthCheck {
@@ -32,22 +32,16 @@ export function checkHTTP(url: string, options: Omit<HealthCheck, "run"> = {}): 
   const { origin, pathname, search, searchParams, username, password } = parseCheckURL(url);
   checkOptionNames("checkHTTP", options, ["interval", "timeout", "failures"]);
   const shown = `GET ${origin}${pathname}`; // the query can have secrets
-  const login = (username || password) && toBase64(unescapeBytes(`${username}:${password}`));
+  const login = (username || password) && unescapeBytes(`${username}:${password}`).toBase64();
   const secrets = [search, login, decode(unescapeBytes(password || username)), ...[...searchParams.values()].filter(({ length }) => length >= leastSecret)];
   const transport = fetchOrDial(new Names());
   const run = async (signal: AbortSignal): Promise<void> => {
     const exchange = new Exchange(signal, Infinity, Infinity);
     let problem: string;
     try {
-      const ask = (more: Record<string, string>) => {
-        const headers = { ...more, ...(login && { Authorization: `Basic ${login}` }) };
-        return exchange.fetch(origin, pathname + search, { headers, isStream: true }, transport);
-      };
-      // An old connection may have broken, though the service works. Node.js before 18.14 refuses this header.
-      const answer = await ask({ Connection: "close" }).catch((why) => {
-        if (why.cause?.code === "UND_ERR_INVALID_ARG") return ask({});
-        throw why;
-      });
+      // An old connection may have broken, though the service works.
+      const headers = { Connection: "close", ...(login && { Authorization: `Basic ${login}` }) };
+      const answer = await exchange.fetch(origin, pathname + search, { headers, isStream: true }, transport);
       if (answer.ok ?? (answer.status >= 200 && answer.status < 300)) return; // a stub of `fetch` may have no status
       const isText = answer.headers.get("Content-Type")?.startsWith("text/plain");
       const text = isText ? decode(joinParts(await exchange.readAll(answer))).trim().slice(0, longestText) : "";

@@ -22,7 +22,7 @@ import { Silence } from "./silence.js";
 import { sleep, within } from "./time.js";
 import { connectTime, leastLate, lookupLate, maxOvertime, maxPatience, near, overdue, reachTime, redialPause, shortest, surveyTime, wantedBeat } from "./timeouts.js";
 import { defaultTransport, throwIfInvalidKey, type Transport } from "./transport.js";
-import { decode, encode, secretIn, toBase64, userIn, type Value } from "./values.js";
+import { decode, encode, secretIn, userIn, type Value } from "./values.js";
 import { Claim, isOfSession, Stamps, takesStamp, Write } from "./write.js";
 
 /** Parameters of a request. Those that are undefined are left out. */
@@ -434,7 +434,7 @@ export class Nodes {
     try {
       const hasPrelude = failover.write?.needsStamp || this.needsPing(r, pool);
       if (hasPrelude) await this.prepareWrite(attempt, r, share, failover);
-      const identity = failover.write ? failover.write.admit(attempt, await this.stamps.newID()) : {};
+      const identity = failover.write ? failover.write.admit(attempt, this.stamps.newID()) : {};
       if (!identity || attempt.isDropped) {
         exchange.close();
         return { kind: "not sent", error: new Unavailable(`${url}: another node has got the request`) };
@@ -596,7 +596,7 @@ function asHedge(r: Request): Request {
   return kindOf(r) === "read" ? { ...r, query: { ...r.query, wait: undefined } } : { ...r, headers: { ...r.headers, ...atOnce } };
 }
 
-const loginWith = (secret: Value): string => "Basic " + toBase64(encode(":" + secretIn(secret)));
+const loginWith = (secret: Value): string => "Basic " + encode(":" + secretIn(secret)).toBase64();
 
 /** Reports whether the answer is expected to occupy its connection for good. */
 const keepsConnection = (r: Request): boolean => r.stream === true && !r.headers?.[checkHeader];

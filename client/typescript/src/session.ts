@@ -382,8 +382,8 @@ export class Session<C extends Requester = WholeClient> {
 
   /** Joins the calls of this session that want a lock, and returns the function that makes way for the next one. */
   private takeTurn(path: string): () => void {
-    let free = () => {};
-    const turn = Promise.all([this.turns.get(path), new Promise<void>((resolve) => (free = resolve))]);
+    const { promise: freed, resolve: free } = Promise.withResolvers<void>();
+    const turn = Promise.all([this.turns.get(path), freed]);
     this.turns.set(path, turn);
     void turn.then(() => this.turns.get(path) === turn && this.turns.delete(path));
     return free;

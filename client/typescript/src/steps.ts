@@ -1,5 +1,5 @@
 // The steps of transactions.
-import { encodeToSend, toBase64, type Value } from "./values.js";
+import { encodeToSend, type Value } from "./values.js";
 
 /**
  * A step of a transaction. The functions `check`, `put`, `putPersistent` and `del` build the common steps. The other operations compare a
@@ -32,7 +32,7 @@ export const check = (path: string, rev: number): Step => ({ op: "check", path, 
  * Returns a step that sets a file. If `rev` is given, the transaction fails if the file was written or deleted after that revision. A file
  * that belongs to a session or has a lifetime keeps that.
  */
-export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: toBase64(encodeToSend(value)) });
+export const put = (path: string, value: Value, rev = any): Step => ({ op: "set", path, rev, base64: encodeToSend(value).toBase64() });
 
 /** Returns a step that sets a file as `put` does, and also detaches it from its session or lifetime, so that it no longer expires. */
 export const putPersistent = (path: string, value: Value, rev = any): Step => ({ ...put(path, value, rev), op: "set-persistent" });

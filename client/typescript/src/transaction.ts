@@ -8,7 +8,7 @@ import { withPath } from "./error_path.js";
 import { Denied, DoozerError, errorOf, Mismatch, TooLate } from "./errors.js";
 import { fileURL, type Query, revisionIn } from "./nodes.js";
 import { check, type Step } from "./steps.js";
-import { condition, toBase64 } from "./values.js";
+import { condition } from "./values.js";
 
 // Guards are added while a transaction stays within these limits. They leave room for the values, and for the steps that a node adds.
 const maxSteps = 512;
@@ -75,7 +75,7 @@ type Attempt = number | { failed: Guarded; why: DoozerError };
 
 /** Sends the steps once, with guards for those in `guarded`. The guards for which there is no room are checked just before. */
 async function sendGuarded(client: Asking, steps: Step[], guarded: Guarded[], { note, ...more }: Sending): Promise<Attempt> {
-  const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": toBase64(note) }) };
+  const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": note.toBase64() }) };
   const send = async (own: Step[], guards: Guarded[]): Promise<Attempt> => {
     const body = JSON.stringify({ steps: guards.length === 0 ? own : [...own, ...guards.map(({ path }) => check(path, -1))] });
     try {

@@ -6,7 +6,7 @@ import type { Wait } from "./connection.js";
 import { decodeAnswer } from "./decoding.js";
 import { type Credentials, Dialer, NotSent, type Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
-import { type Dispatcher, type FetchSetup, newDispatcher } from "./fetch_setup.js";
+import { type Dispatcher, type FetchSetup, newDispatcher, overHTTP1 } from "./fetch_setup.js";
 import { hasHeader } from "./integrity.js";
 import { hostOf, type Names } from "./names.js";
 import { Origin, type Runtime, type Sending } from "./origin.js";
@@ -48,7 +48,7 @@ function allowCompression(target: string, init: Sending): Sending {
 /** Sends a request with the global `fetch`, which the program may have replaced. */
 export const byFetch: Transport = (origin, target, init, { signal }) => {
   const headers = { ...allowCompression(target, init).headers };
-  return fetch(origin + target, { ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
+  return fetch(origin + target, { ...overHTTP1(), ...init, headers, body: (init.body ?? null) as BodyInit | null, redirect: "manual", cache: "no-store", signal });
 };
 
 /** Adds the User-Agent of `fetch`, because web firewalls often refuse a request without that header. */
@@ -132,7 +132,7 @@ export function fetchOrDial(names: Names, setup?: FetchSetup): Transport {
     await Promise.all([secure.retire?.(origin, node, ofRenewals), plain.retire?.(origin, node, ofRenewals), sleep(0)]);
     // A request with "Connection: close" is the only way to close a connection of `fetch`, and browsers drop that header.
     if (!("process" in globalThis)) return;
-    const last = fetch(`${origin}/livez`, { ...dispatcherFor(ofRenewals), headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
+    const last = fetch(`${origin}/livez`, { ...overHTTP1(), ...dispatcherFor(ofRenewals), headers: { Connection: "close" }, redirect: "manual", signal: AbortSignal.timeout(leastLate) });
     await last.then((answer) => answer.arrayBuffer()).catch(() => undefined); // A failed request also closes the connection.
   };
   send.endSessions = () => {

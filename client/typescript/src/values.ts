@@ -3,7 +3,6 @@ export type Value = string | Uint8Array;
 
 /** What is used of the class Buffer, which browsers lack. */
 interface Buffers {
-  from(buffer: ArrayBufferLike, offset: number, size: number): { toString(encoding: "base64"): string };
   from(text: string): Uint8Array;
 }
 
@@ -55,18 +54,9 @@ export function userIn(secret: string): string {
   return encode(rest).length >= 20 ? name : "";
 }
 
-export const fromBase64 = (text: string): Uint8Array => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
-
-export function toBase64(bytes: Uint8Array): string {
-  if (buffers) return buffers.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
-  let text = "";
-  for (const byte of bytes) text += String.fromCharCode(byte);
-  return btoa(text);
-}
-
 /** Returns the value that a JSON object has as text or in base64, or undefined. */
 export function valueIn(told: { value?: string; base64?: string }): Uint8Array | undefined {
-  if (told.base64 !== undefined) return fromBase64(told.base64);
+  if (told.base64 !== undefined) return Uint8Array.fromBase64(told.base64);
   return told.value === undefined ? undefined : encode(told.value);
 }
 

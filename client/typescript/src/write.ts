@@ -1,7 +1,6 @@
 // Lets a write be sent again safely. All attempts of a write carry the same random id, and the same stamp, which is a token from an earlier
 // answer of a node. The cluster applies only one of these attempts: see doc/http.md.
 import type { Fields } from "./answer.js";
-import { importBuiltin } from "./disk.js";
 import { type DoozerError, OutcomeUnknown } from "./errors.js";
 import { blockedTime, stampFresh } from "./timeouts.js";
 
@@ -58,9 +57,7 @@ export class Stamps {
   detour = { route: 0, until: -Infinity };
 
   private receivedAt = -Infinity;
-  private random: Crypto | undefined;
-  /** The random bits of an id. They are split into 16-bit words, because V8 formats larger numbers slowly. */
-  private readonly words = new Uint16Array(8);
+  private readonly randomBytes = new Uint8Array(16);
 
   /** Whether the latest stamp is missing or too old, so that a write should first ask for a new one. */
   get isDue(): boolean {
@@ -79,9 +76,8 @@ export class Stamps {
   }
 
   /** Returns 32 random hex digits. */
-  async newID(): Promise<string> {
-    this.random ??= globalThis.crypto ?? ((await importBuiltin("node:crypto")).webcrypto as Crypto); // Node.js 18 has no global `crypto`.
-    return this.random.getRandomValues(this.words).reduce((id, word) => id + word.toString(16).padStart(4, "0"), "");
+  newID(): string {
+    return crypto.getRandomValues(this.randomBytes).toHex();
   }
 }
 

@@ -140,16 +140,6 @@ holder.destroy();
 answers = [file];
 await new doozer.Client(url, { timeout: Infinity }).get("/a");
 
-// Node.js before 18.14 refuses a header with which a health check asks for a new connection.
-const { fetch } = globalThis;
-globalThis.fetch = async (target, init) => {
-  if (init.headers.Connection) throw new TypeError("fetch failed", { cause: { code: "UND_ERR_INVALID_ARG" } });
-  return fetch(target, init);
-};
-answers = [file];
-await doozer.checkHTTP(url).run(AbortSignal.timeout(60_000));
-globalThis.fetch = fetch;
-
 /** Answers requests for a lock as a case says, the last answer again and again. A session can do everything else. */
 const left = []; // the places in the queue that were deleted
 const queue = createServer(keepsConnections, async (request, response) => {

@@ -14,8 +14,8 @@ for (const name of readdirSync(`${folder}/dist/cjs`).filter((file) => file.endsW
   assert.doesNotMatch(readFileSync(`${folder}/dist/cjs/${name}`, "utf8"), /\bimport\(/, name);
 }
 
-// A version of Node.js that can require an ES module gets only that.
-assert.equal(require("doozer-client").Client, process.features.require_module ? modern.Client : common.Client);
+// Node.js itself gets the ES module also from `require`.
+assert.equal(require("doozer-client").Client, modern.Client);
 
 process.env.DOOZER_CLIENT_FILE = "";
 process.env.DOOZER_URI = process.argv[2];

@@ -68,7 +68,7 @@ const Agent = globalThis[key].constructor;
 for (const [name, owner, property, value] of [
   ["a wrapper", globalThis, "fetch", (...request) => fetch(...request)],
   ["a Proxy", globalThis, "fetch", new Proxy(fetch, {})],
-  ["another context", globalThis, "fetch", runInNewContext("(...request) => lazyUndici().fetch(...request)", { lazyUndici: () => ({ fetch }) })],
+  ["another context", globalThis, "fetch", runInNewContext("(...request) => require('internal/deps/undici/undici').fetch(...request)", { require: () => ({ fetch }) })],
   ["another dispatcher", globalThis, key, new (class ProxyAgent extends Agent {})()],
   ["TLS settings", globalThis, key, new Agent({ connect: { ca: "" } })],
   ["an interceptor", globalThis, key, Object.assign(new Agent(), { dispatch: Agent.prototype.dispatch.bind(new Agent()) })],

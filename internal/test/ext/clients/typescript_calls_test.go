@@ -75,6 +75,31 @@ func TestTypeScriptShortLivedClients(t *testing.T) {
 	runWithRelay(t, []string{"NODE_EXTRA_CA_CERTS=" + caFile}, "short_lived.mjs", node, secure)
 }
 
+// The fetch of Node.js prefers HTTP/2, over which the client could not leave a connection. The proxy of this test
+// names the protocol of each request in the header Asked-Over, and refuses /only-http1 over HTTP/2.
+func TestTypeScriptBehindHTTP2Proxy(t *testing.T) {
+	t.Parallel()
+	node := proxyTo(t, webtest.StartLoneNode(t).Web, func(*http.Response) {})
+	proxy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Asked-Over", r.Proto)
+		if r.URL.Path != "/only-http1" {
+			node.ServeHTTP(w, r)
+		} else if r.ProtoMajor != 1 {
+			w.WriteHeader(http.StatusHTTPVersionNotSupported)
+		}
+	}))
+	cert, ca := selfSigned(t, "localhost")
+	proxy.EnableHTTP2 = true
+	proxy.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"}}
+	proxy.StartTLS()
+	defer proxy.Close()
+
+	caFile := filepath.Join(t.TempDir(), "ca.pem")
+	assert.Equal(t, nil, os.WriteFile(caFile, []byte(ca), 0o600))
+	url := strings.Replace(proxy.URL, "127.0.0.1", "localhost", 1)
+	runWithRelay(t, []string{"NODE_EXTRA_CA_CERTS=" + caFile}, "http2_proxy.mjs", url)
+}
+
 // The packed package has a CommonJS build, which works without dynamic imports, as in Jest.
 func TestTypeScriptPackageHasCommonJS(t *testing.T) {
 	t.Parallel()

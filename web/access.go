@@ -161,17 +161,28 @@ const basicChallenge = `Basic realm="doozer", charset="UTF-8"`
 // while it asks its user, so a page could not tell a refused login from a silent node.
 const noPromptHeader = "Doozer-No-Prompt"
 
+// isPageStream reports whether the page asks for its stream. An EventSource cannot send noPromptHeader, and would
+// make the browser ask for a password at each of its attempts.
+func isPageStream(r *http.Request) bool {
+	return r.URL.Path == "/events" && r.Header.Get("Accept") == "text/event-stream"
+}
+
+var errReader = permissionError(http.StatusForbidden, "this client may only read")
+
 var errOnlyMetrics = permissionError(http.StatusUnauthorized,
 	"this secret allows only /metrics, /v1/health and /readyz")
 
 // denyAccess returns the error for a request that the sender's secret does not allow. Status 401 makes a
 // browser ask for another secret. A named user gets 403 instead: the password was right, and the user's
-// rules deny the request.
+// rules deny the request. So does a reader with noPromptHeader, because a browser forgets its password after
+// each status 401.
 func (rq *request) denyAccess() error {
-	if rq.who.Name() != "" {
+	switch {
+	case rq.who.Name() != "":
 		return errRules
-	}
-	if rq.r.Header.Get(noPromptHeader) == "" {
+	case rq.r.Header.Get(noPromptHeader) != "" && access.LevelOf(rq.who.User()) >= access.Read:
+		return errReader
+	case rq.r.Header.Get(noPromptHeader) == "" && !isPageStream(rq.r):
 		rq.w.Header().Set("WWW-Authenticate", basicChallenge)
 	}
 	switch _, password, _ := rq.r.BasicAuth(); {

@@ -247,6 +247,7 @@ var asked = []struct {
 	{"GET /v1/last-change", "GET", "last-change?path=/", "", access.Read},
 	{"GET /v1/undo-plan", "GET", "undo-plan?path=/&to=1", "", access.Read},
 	{"GET /v1/transfer-plan", "GET", "transfer-plan?from=/x&to=/z", "", access.Write},
+	{"GET /v1/deletion-plan", "GET", "deletion-plan?path=/d", "", access.Read},
 	{"GET /v1/search", "GET", "search?text=x", "", access.Read},
 	{"GET /v1/export", "GET", "export?path=/", "", access.Read},
 	{"POST /v1/check-edit", "POST", "check-edit?path=/x", "two", access.Write},
@@ -284,6 +285,7 @@ func TestRights(t *testing.T) {
 		w := newWriter(t, store.Config{})
 		w.set(ctl.Format, "4")
 		w.set("/x", "hidden")
+		w.set("/d/x", "hidden")
 		w.set(ctl.Sessions+"/s", "")
 		secrets, err := access.New(c.rw, c.ro)
 		assert.Equal(t, nil, err)
@@ -328,6 +330,7 @@ func TestRights(t *testing.T) {
 func TestOtherOrigins(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
 	w.set(ctl.Format, "4")
+	w.set("/d/x", "")
 	w.set("/x", "one")
 	w.set(ctl.Sessions+"/s", "")
 	for _, a := range asked {

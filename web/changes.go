@@ -42,12 +42,13 @@ type changed struct {
 // serveChanges serves the log of changes, newest first. An answer has whole revisions, unless the URL
 // parameter "skip" shows that the client can continue within one.
 func (rq *request) serveChanges() error {
-	q := rq.parseQuery("glob", "except", "before", "skip", "local", "limit", "clients", "journal")
+	q := rq.parseQuery("glob", "except", "before", "skip", "local", "limit", "clients", "journal", "text")
 	glob, except, before, limit := q.glob(), q.except(), q.number("before"), q.limit(maxChanges)
 	ofClients, skip, splits := q.flag("clients"), int(q.number("skip")), q.values.Has("skip")
 	if skip > 0 && before == 0 {
 		q.fail("the parameter skip needs the parameter before, unless it is 0")
 	}
+	search := newTextSearch(q, limit)
 	if q.flag("journal") {
 		if kindIn(rq.visible(rq.cfg.Store.View()), glob) == store.Dir {
 			glob = globBelow(glob)
@@ -61,26 +62,27 @@ func (rq *request) serveChanges() error {
 		if err := rq.syncUnless(local); err != nil {
 			return err
 		}
-		step := past.LogStep{Changes: limit, Splits: splits, Time: past.LogPause, Keeps: keeps}
-		return rq.serveJournal(wanted, before, step)
+		step := past.LogStep{Changes: search.candidates(), Splits: splits, Time: past.LogPause, Keeps: keeps}
+		return rq.serveJournal(wanted, before, step, search)
 	}
 	v, err := rq.viewOfGlob(q, &glob)
 	if err != nil {
 		return err
 	}
 
-	search := store.LogSearch{
+	part := store.LogSearch{
 		Glob: glob, But: except, Before: cmp.Or(before, v.Applied()+1), Skip: skip,
-		Limit: limit, Look: maxScan, Splits: splits,
+		Limit: search.candidates(), Look: maxScan, Splits: splits,
 	}
 	now, trim := rq.cfg.Store.View(), api.TrimLog
 	if ofClients {
-		search.Keeps, trim = ctl.IsClientsFile, trimClientsLog
+		part.Keeps, trim = ctl.IsClientsFile, trimClientsLog
 	}
-	log := trim(now, glob, except, v.SearchLog(search))
+	log := trim(now, glob, except, v.SearchLog(part))
 	if log.Skip > 0 && log.Next <= log.First { // the rest of the revision is trimmed too
 		log.Next, log.Skip = 0, 0
 	}
+	log.Events, log.Next = selectByText(search, log.Events, log.Next, func(ev store.Event) store.Event { return ev }, v.ReasonOf)
 
 	answer := changed{Rev: v.Applied(), Next: log.Next, Skip: log.Skip, Floor: log.First}
 	answer.Changes = make([]file, len(log.Events))
@@ -94,6 +96,7 @@ func (rq *request) serveChanges() error {
 		answer.Changes[i].OfSession = isChangeOfSession(now, ev)
 	}
 	addReasons(answer.Changes, func(i int) string { return v.ReasonOf(log.Events[i]) })
+	addMoves(answer.Changes, log.Events)
 	if log.Next == 0 && hasChangesBefore(now, log.First) {
 		answer.Older = "nodes"
 		if rq.cfg.Past.HasJournal() {
@@ -110,7 +113,7 @@ func hasChangesBefore(now store.View, first int64) bool {
 }
 
 // serveJournal serves the next part of the log that "doozer log" gets from this node.
-func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep) error {
+func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep, search textSearch) error {
 	now, user := rq.cfg.Store.View(), rq.who.User()
 	answer := changed{Rev: now.Applied(), Changes: []file{}, Floor: 1}
 	if before == 1 {
@@ -135,27 +138,28 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		return err
 	}
 
-	answer.Next, answer.Floor, answer.Missing = next, max(page.First, 1), page.Missing
+	if slices.ContainsFunc(page.Changes, func(e proto.LogEntry) bool { return e.Detail == nil }) {
+		return otherError(http.StatusServiceUnavailable, "doozer-backup is older than the node: upgrade it")
+	}
+	page.Changes, next = selectByText(search, page.Changes, next, eventOf, func(ev store.Event) string { return page.Reasons[ev.Seqn] })
+
+	answer.Next, answer.Missing = next, page.Missing
 	if next == 0 {
-		answer.Begins = page.Begins
+		answer.Floor, answer.Begins = max(page.First, 1), page.Begins
+		if hasChangesBefore(now, page.First) {
+			answer.Older = "nodes"
+		}
 	}
 	if next == before {
 		answer.Skip = q.Skip
 	}
-	if hasChangesBefore(now, page.First) {
-		answer.Older = "nodes"
-	}
-	for _, e := range page.Changes {
-		if e.Detail == nil {
-			return otherError(http.StatusServiceUnavailable, "doozer-backup is older than the node: upgrade it")
-		}
-		ev := store.Event{
-			Seqn: e.Rev, Rev: e.Rev, Path: e.Path, Del: e.Op == "del", Value: e.Detail.Value, Fields: e.Detail.Fields,
-		}
-		f := newChange(ev)
+	events := make([]store.Event, len(page.Changes))
+	for i, e := range page.Changes {
+		events[i] = eventOf(e)
+		f := newChange(events[i])
 		f.Len = e.Len
-		f.addCommand(ev)
-		f.OfSession = isChangeOfSession(now, ev)
+		f.addCommand(events[i])
+		f.OfSession = isChangeOfSession(now, events[i])
 		if f.Time == nil && !e.Time.IsZero() {
 			f.Time = &e.Time
 		}
@@ -165,7 +169,41 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 		answer.Changes = append(answer.Changes, f)
 	}
 	addReasons(answer.Changes, func(i int) string { return page.Reasons[page.Changes[i].Rev] })
+	addMoves(answer.Changes, events)
 	return rq.send(answer)
+}
+
+// eventOf returns a change from the journal, which must have its Detail.
+func eventOf(e proto.LogEntry) store.Event {
+	return store.Event{
+		Seqn: e.Rev, Rev: e.Rev, Path: e.Path, Del: e.Op == "del", Value: e.Detail.Value, Fields: e.Detail.Fields,
+	}
+}
+
+// move has the source and the target of "doozer mv".
+type move struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+}
+
+// addMoves records the paths of each move in the first change of its revisions. events has the same changes.
+func addMoves(changes []file, events []store.Event) {
+	for first := 0; first < len(changes); {
+		end := first + 1
+		for end < len(changes) && changes[end].Rev == changes[first].Rev {
+			end++
+		}
+		if changes[first].Verb == undo.Move.String() {
+			txn := make([]undo.Event, 0, end-first)
+			for _, ev := range events[first:end] {
+				txn = append(txn, undo.Event{Path: ev.Path, Rev: ev.Seqn, Fields: ev.Fields, Del: ev.Del})
+			}
+			if from, to, ok := undo.RootsOfMove(txn); ok {
+				changes[first].Move = &move{from, to}
+			}
+		}
+		first = end
+	}
 }
 
 // addReasons gives changes their reasons. It calls reasonOf with one index for each revision.
@@ -229,7 +267,7 @@ func newChange(ev store.Event) file {
 	if !ev.Del {
 		f = newFile(ev.Path, ev.Value, ev.Rev)
 	}
-	f.JSON = origin.ToJSON(ev.Fields)
+	f.JSON, f.Lock = origin.ToJSON(ev.Fields), ctl.LockByName(ev.Path)
 	return f
 }
 

@@ -128,3 +128,43 @@ func TestChangesContinueWithinARevision(t *testing.T) {
 	assert.Equal(t, 50, len(read("limit=7").Changes))
 	assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/changes?skip=1").StatusCode)
 }
+
+// A text finds changes by their paths in any case, and by their authors. Each part has whole revisions.
+func TestChangesWithText(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/ctl/format", "1")
+	write := func(author string, paths ...string) {
+		var steps []store.Step
+		for _, path := range paths {
+			steps = append(steps, store.Step{Kind: store.Set, Path: path, Rev: store.Clobber})
+		}
+		(&origin.Origin{Time: time.Now(), Author: author}).AddTo(steps)
+		w.apply(store.EncodeTxn(steps))
+	}
+	write("ann@10.0.0.1", "/Key1.json")
+	for range maxCandidates {
+		write("ben@10.0.0.2", "/other")
+	}
+	write("ben@10.0.0.2", "/KEY2", "/else", "/key3")
+	write("ann@10.0.0.1", "/key4")
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+
+	for text, want := range map[string][][]string{
+		"key":      {{"/key4"}, {"/key3", "/KEY2"}, nil, {"/Key1.json"}, nil},
+		"ANN+json": {nil, {"/Key1.json"}, nil},
+	} {
+		var parts [][]string
+		for next := int64(0); next > 0 || parts == nil; {
+			var part changed
+			answer := body(t, get(t, fmt.Sprintf("%s/v1/changes?limit=1&text=%s&before=%d", url, text, next)))
+			assert.Equal(t, nil, json.Unmarshal([]byte(answer), &part))
+			var paths []string
+			for _, c := range part.Changes {
+				paths = append(paths, c.Path)
+			}
+			parts, next = append(parts, paths), part.Next
+		}
+		assert.Equal(t, want, parts, text)
+	}
+	assert.Equal(t, http.StatusBadRequest, call(t, "GET", url+"/v1/changes?text=a&skip=0", "").status)
+}

@@ -2,9 +2,12 @@ package web
 
 import (
 	"bytes"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/health"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -22,6 +25,40 @@ type clusterInfo struct {
 
 	RecoverySummary string        `json:"recovery_summary,omitempty"` // Recovery in one line
 	Journals        []journalInfo `json:"journals,omitempty"`         // the nodes' journals, while recovery is on
+
+	// Storage has the size of the store, if the sender may see it, and then the sizes of quotas.
+	Storage []storageInfo `json:"storage,omitempty"`
+	// Begins is the earliest time in this node's history or journal, if they have times.
+	Begins time.Time `json:"begins,omitzero"`
+	// Restricted is true if the sender's rules hide the figures about the whole tree. These are 0 in Node.
+	Restricted bool `json:"restricted,omitempty"`
+}
+
+// storageInfo is the size of a directory with a quota, or that of the store.
+type storageInfo struct {
+	Dir      string `json:"dir,omitempty"` // empty for the store
+	Bytes    int64  `json:"bytes"`
+	MaxBytes int64  `json:"max_bytes"`
+	State    string `json:"state,omitempty"` // see health.Fullness
+}
+
+func describeStorage(st *proto.Status) (rows []storageInfo) {
+	if st.Bytes > 0 {
+		rows = append(rows, storageInfo{"", st.Bytes, st.MaxBytes, health.Fullness(st.Bytes, st.MaxBytes)})
+	}
+	for _, q := range st.Quotas {
+		rows = append(rows, storageInfo{q.Dir, q.Bytes, q.MaxBytes, health.Fullness(q.Bytes, q.MaxBytes)})
+	}
+	return rows
+}
+
+// pastBegins returns the earliest time in the history of v or in the node's journal, or the zero time.
+func pastBegins(v store.View, st *proto.Status) time.Time {
+	begins, own := past.HistoryBegins(v), recoveryOf(st).Own
+	if own != nil && !own.OldestTime.IsZero() && (begins.IsZero() || own.OldestTime.Before(begins)) {
+		return own.OldestTime
+	}
+	return begins
 }
 
 // slotInfo describes a slot, which is a file of /ctl/cal.
@@ -67,6 +104,7 @@ func (rq *request) serveCluster() error {
 	visible.HideStatus(status, rq.who.User())
 	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
 	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
+	c.Storage, c.Begins, c.Restricted = describeStorage(status), pastBegins(rq.cfg.Store.View(), status), !rq.seesWholeTree()
 	if recoveryOf(status).On {
 		c.Journals = describeJournals(status, c.Nodes, rq.cfg.Node.Journals())
 	}

@@ -25,14 +25,15 @@
 // changes.go, write.go, txn.go and watch.go. watches.go and shared_stream.go send many watches together.
 // A watch is cheap because of detached_stream.go, encoded_changes.go and disk_waits.go. For the limits:
 // conn_limit.go, admission.go, list_semaphore.go and slow_readers.go. The page also uses search.go,
-// export.go, check_edit.go and undo_plan.go.
+// export.go, check_edit.go, undo_plan.go, transfer_plan.go and deletion_plan.go.
 //
 // # The stream
 //
 // Events arrive in this order, with JSON as data:
 //
 //	hello  {name, id, addr, user, rev, since}: the cluster, the node, its address, the user if there is one, the revision now, and the earliest
-//	       time in the history if that has one; also restricted, for a user with rules; once, at the start
+//	       time in the history if that has one; also restricted, for a user with rules, and reader, for the read-only
+//	       secret; once, at the start
 //	reset  what follows, up to the next rev, is the whole tree
 //	files  [{path, rev, text | hex, len, cut, time, by} | {path, del}, ...], deletions first. The
 //	       file of a service, or of its failed check, also has its address, and checked

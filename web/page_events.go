@@ -30,7 +30,12 @@ type file struct {
 	Verb       string   `json:"verb,omitempty"`       // the kind of command that made the change
 	CommandKey string   `json:"commandKey,omitempty"` // identifies Command: see undo.Command.Key
 	Reason     string   `json:"reason,omitempty"`     // the reason that the author gave for the change
-	OfSession  bool     `json:"ofSession,omitempty"`  // The file is known to have belonged to a session.
+	Move       *move    `json:"move,omitempty"`       // set for the first change of each revision of a move
+	Lock       string   `json:"lock,omitempty"`       // the lock in whose queue the file is a place
+
+	// OfSession is true if the file is known to have belonged to a session. It is set in the log of changes, and
+	// in the walk of a single file.
+	OfSession bool `json:"ofSession,omitempty"`
 
 	// The following fields are set only in the page's stream, for instances of services.
 	Address string `json:"address,omitempty"` // host:port or host; empty if the value has no address

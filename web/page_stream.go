@@ -28,7 +28,8 @@ func (rq *request) serveEvents() error {
 		defer st.memory.Keep(&st, store.Kept{})
 		now := rq.cfg.Store.View()
 		first := hello{rq.cfg.ID, rq.cfg.Name, now.Applied(), past.HistoryBegins(now), rq.who.Name(),
-			readNode(now, rq.cfg.ID).Addr, rq.who.Name() != "" && !st.user.IsAdmin()}
+			readNode(now, rq.cfg.ID).Addr, rq.who.Name() != "" && !st.user.IsAdmin(),
+			st.user == rights.Reader() && rq.r.Header.Get("Authorization") != ""}
 		st.out.buf = []byte("retry: 1000\n")
 		if err := st.out.sendEvent("hello", "", first); err != nil {
 			return err
@@ -48,6 +49,7 @@ type hello struct {
 	Addr  string    `json:"addr,omitempty"`
 
 	Restricted bool `json:"restricted,omitempty"` // The client is a named user, and not an administrator.
+	Reader     bool `json:"reader,omitempty"`     // The client has logged in with the secret that only reads.
 }
 
 // parseID reads the id of a rev event, "revision@epoch", or a revision alone, which cannot be

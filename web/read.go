@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/internal/rights/visible"
@@ -146,12 +147,18 @@ func (rq *request) serveWalk() error {
 	now, lifetimes := rq.cfg.Store.View(), rq.lifetimesFor(q, v)
 	return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (listedFile, int) {
 		found := newPageFile(f)
-		if isOneFile { // Add the author if the request is for a single file. Lists omit most authors.
-			found.JSON = origin.ToJSON(f.Fields)
+		if isOneFile { // Add the details if the request is for a single file. Lists omit most authors.
+			found.JSON, found.OfSession = origin.ToJSON(f.Fields), isOfSession(v, f.Path)
 		}
 		found.addTime(now)
 		return listedFile{found, lifetimes.Of(f.Path, f.Rev).ToJSON()}, min(len(f.Value), previewLen)
 	}))
+}
+
+// isOfSession reports whether a file belongs to a session.
+func isOfSession(v visible.View, path string) bool {
+	link, _ := v.Get(ctl.Links + path)
+	return ctl.SessionOfLink(string(link)) != ""
 }
 
 // collectFiles returns the first files of a search: at most limit, and none after the one that

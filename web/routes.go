@@ -55,6 +55,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
 		// This route needs write access. Its verb is DEL because SET would also allow a request body.
 		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan},
+		{"GET /v1/deletion-plan", proto.Request_WALK, (*request).serveDeletionPlan},
 		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},

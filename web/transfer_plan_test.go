@@ -1,16 +1,13 @@
 package web
 
 import (
-	"encoding/base64"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
@@ -74,12 +71,4 @@ func TestTransferPlanKeepsDenials(t *testing.T) {
 		assert.Equal(t, status, got.status, query, got.body)
 		assert.T(t, !strings.Contains(got.body, "job"), query, got.body)
 	}
-}
-
-// No plan precedes the deletion of a directory, so the page has the tag itself.
-func TestPageHasTheTagOfDeldir(t *testing.T) {
-	script, err := os.ReadFile("static/directory.js")
-	assert.Equal(t, nil, err)
-	tag := base64.StdEncoding.EncodeToString(undo.NewMark(undo.DelDir).Tag())
-	assert.T(t, strings.Contains(string(script), `DELDIR_TAG = "`+tag+`"`), tag)
 }

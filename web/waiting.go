@@ -3,7 +3,12 @@ package web
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	_ "embed" // for waitingScript
+	"encoding/base64"
 	"errors"
+	"fmt"
+	"html"
 	"io"
 	"log/slog"
 	"net"
@@ -59,7 +64,10 @@ func NewWaiting(addr string, cfg Config) *Waiting {
 // program has to try again.
 func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	refuse := func(text string) {
-		out.Header().Set("Refresh", "1") // so that a browser shows the page as soon as it exists
+		if opensPage(r) {
+			writeWaitingPage(out, text)
+			return
+		}
 		refuseRequest(out, r, newError(http.StatusServiceUnavailable, proto.Response_READONLY, text))
 		discardBody(out, r, time.Now())
 	}
@@ -79,9 +87,7 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case path == "/v1/health":
 		writeHealth(out, w.assess())
 	case path == "/" && health.NeedsOperator(why.Cause):
-		// Reload rarely, since a reload clears the text that the operator selects to copy.
-		out.Header().Set("Refresh", "30")
-		http.Error(out, verdictPage(w.assess(), why.Commands), http.StatusServiceUnavailable)
+		refuse(verdictPage(w.assess(), why.Commands))
 	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
 		refuse(w.assess().String())
 	default:
@@ -101,9 +107,43 @@ func (w *Waiting) mayRead(r *http.Request) bool {
 // needsPrompt reports whether a browser opens the page without a secret that it needs. A browser
 // asks its user for one only after status 401.
 func (w *Waiting) needsPrompt(r *http.Request) bool {
-	return w.guard.cfg.Secrets.Everybody() < access.Read &&
-		r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") &&
+	return w.guard.cfg.Secrets.Everybody() < access.Read && opensPage(r) &&
 		r.Header.Get("Authorization") == "" && (&request{Server: w.guard, r: r}).isForOwnHost()
+}
+
+// opensPage reports whether a browser navigates to the page.
+func opensPage(r *http.Request) bool {
+	return r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html")
+}
+
+// waitingScript is part of the document, because the node can stop waiting between two requests.
+//
+//go:embed static/waiting.js
+var waitingScript string
+
+const waitingPage = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>Doozer is not ready</title>
+<pre role="status">%s</pre>
+<script type="module">%s</script>
+</html>
+`
+
+// writeWaitingPage answers with a page that shows a text, and turns into the web UI as soon as that exists. The
+// header Refresh would not do: it does not reload an address with a fragment.
+func writeWaitingPage(out http.ResponseWriter, text string) {
+	for _, header := range pageHeaders() {
+		out.Header().Set(header.name, header.value)
+	}
+	hash := sha256.Sum256([]byte(waitingScript))
+	allowed := "script-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) + "'"
+	out.Header().Set("Content-Security-Policy", strings.Replace(policy, "script-src 'self'", allowed, 1))
+	out.Header().Set("Content-Type", mediaTypes[".html"])
+	out.WriteHeader(http.StatusServiceUnavailable)
+	fmt.Fprintf(out, waitingPage, html.EscapeString(text), waitingScript)
 }
 
 func (w *Waiting) assess() health.Verdict {

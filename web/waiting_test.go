@@ -86,3 +86,16 @@ func TestWaitingPageHasCommandOnItsOwnLine(t *testing.T) {
 		assert.T(t, strings.Contains(got.Body.String(), want), got.Body)
 	}
 }
+
+// A browser gets the reason as text in a page, whose only script is the one that its policy names.
+func TestWaitingPageShowsReasonAsText(t *testing.T) {
+	w, got := NewWaiting("a:1", Config{}), httptest.NewRecorder()
+	w.Show(health.ForOthers("<script>b:1"))
+	r := httptest.NewRequest("GET", "http://localhost/", nil)
+	r.Header.Set("Accept", "text/html,*/*")
+	w.answer(got, r)
+	assert.Equal(t, http.StatusServiceUnavailable, got.Code)
+	assert.T(t, strings.Contains(got.Body.String(), "&lt;script&gt;b:1"), got.Body)
+	assert.Equal(t, 1, strings.Count(got.Body.String(), "<script"))
+	assert.T(t, strings.Contains(got.Header().Get("Content-Security-Policy"), "script-src 'sha256-"), got.Header())
+}

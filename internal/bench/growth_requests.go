@@ -131,6 +131,7 @@ func routeRows() []agedRow {
 		readAll("without a match", get("/v1/walk?glob=/**x&rev={rev}", `"files":[]`), atPresent, longAgo),
 		readOne("in a file", get("/v1/search?glob=/big/{file}&text=value&rev={rev}", "/big/{file}"), atPresent, longAgo),
 		readAll("in `/ttl`", get("/v1/search?glob=/ttl/*&text=-{lastExpiring}", "/ttl/{lastExpiring}")),
+		readAll("of `/ttl`", get("/v1/deletion-plan?path=/ttl", "count")),
 		readAll("of `/ttl`", get("/v1/export?path=/ttl", "/{lastExpiring}")),
 		readAll("of `/ttl`", get("/v1/export?path=/ttl&at={rev}", "/{lastExpiring}"), longAgo),
 		readOne("of a file", get("/v1/changes?glob=/gone/{expiring}", "/gone/{expiring}")),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -70,6 +71,18 @@ func OwnLease(own time.Duration, leaseRev, plannedRev int64) time.Duration {
 func LockOf(file, session string) string {
 	if dir, name := path.Split(file); strings.HasPrefix(name, session+"-") {
 		return strings.TrimSuffix(dir, "/")
+	}
+	return ""
+}
+
+// placeName matches the end of the path of a place: the generated name of a session, and a suffix.
+var placeName = regexp.MustCompile(`/[A-Z2-7]{26}-[^/]+$`)
+
+// LockByName returns the lock's directory if a file has the name of a place in a queue, and otherwise "".
+// Unlike LockOf, it works after the session has ended.
+func LockByName(file string) string {
+	if at := placeName.FindStringIndex(file); at != nil {
+		return file[:at[0]]
 	}
 	return ""
 }

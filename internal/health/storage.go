@@ -141,15 +141,23 @@ func IsNearlyFull(used, most int64) bool {
 	return float64(used)/float64(max(most, 1))*100 >= nearlyFull
 }
 
+// Fullness returns "full" or "nearly full" for a size that is close to its limit, and otherwise "". A negative
+// limit means none.
+func Fullness(used, most int64) string {
+	switch {
+	case most < 0 || !IsNearlyFull(used, most):
+		return ""
+	case float64(used)/float64(max(most, 1))*100 >= full:
+		return "full"
+	}
+	return "nearly full"
+}
+
 func (f Facts) fullTree() Finding {
 	var clauses []string
 	check := func(what string, used, most int64) {
-		switch part := float64(used) / float64(max(most, 1)) * 100; {
-		case most < 0:
-		case part >= full:
-			clauses = append(clauses, what+" is full")
-		case IsNearlyFull(used, most):
-			clauses = append(clauses, what+" is nearly full")
+		if state := Fullness(used, most); state != "" {
+			clauses = append(clauses, what+" is "+state)
 		}
 	}
 	check("the store", f.Status.Bytes, f.Status.MaxBytes)

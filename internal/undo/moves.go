@@ -22,6 +22,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 )
@@ -97,6 +98,28 @@ func (t *movingTxn) findRoots() *moveRoots {
 		r.from, r.to = r.to, r.from
 	}
 	return r
+}
+
+// RootsOfMove returns the source and the target path of a move, from the changes of one of its transactions. ok is
+// false if these are of another command, or do not show both paths.
+func RootsOfMove(changes []Event) (from, to string, ok bool) {
+	t := movingTxn{Command: CommandOf(changes[0].Fields, changes[0].Rev)}
+	if t.Kind != Move {
+		return "", "", false
+	}
+	for _, c := range changes {
+		if !ctl.Contains(c.Path) {
+			t.addFile(c.Path, c.Del)
+		}
+	}
+	if len(t.written) == 0 || len(t.written) == len(t.all) {
+		return "", "", false
+	}
+	r := t.findRoots()
+	if r == nil {
+		return "", "", false
+	}
+	return r.from, r.to, true
 }
 
 // HalfMoveError says that an undo would remove a moved value, and not bring back its old path.

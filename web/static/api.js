@@ -32,9 +32,11 @@ export function urlOf(what, query) {
 }
 
 // Sends a request to /v1, and returns the answer if it is successful. Otherwise it throws an ApiError, or the error
-// of fetch if the node does not answer or signal is aborted.
-/** @type {(method: string, what: string, more?: RequestInit & {query?: object}) => Promise<Response>} */
-export async function request(method, what, { query = {}, headers = {}, body, signal } = {}) {
+// of fetch if the node does not answer or signal is aborted. Only with mayPrompt, the default for writes, does the browser ask
+// for a password. It holds back the answer meanwhile, so a read could not tell a refused login from a silent node.
+/** @type {(method: string, what: string, more?: RequestInit & {query?: object, mayPrompt?: boolean}) => Promise<Response>} */
+export async function request(method, what, { query = {}, headers = {}, body, signal, mayPrompt = method !== "GET" } = {}) {
+  if (!mayPrompt) headers = { ...headers, "Doozer-No-Prompt": "1" };
   const answer = await fetch(urlOf(what, query), { method, headers, body, signal });
   if (answer.ok) {
     stamp = answer.headers.get("Doozer-Stamp") ?? "";
@@ -48,7 +50,7 @@ export async function request(method, what, { query = {}, headers = {}, body, si
     problem = { error: answer.statusText || String(answer.status), detail: said.trim() };
   }
   const err = new ApiError(answer.status, problem.error, problem.detail, problem.reason, answer.headers);
-  throw Object.assign(err, { move: problem.move, findings: problem.findings, steps: problem.steps });
+  throw Object.assign(err, { hasPrompted: mayPrompt, move: problem.move, findings: problem.findings, steps: problem.steps });
 }
 
 export async function getJSON(what, query, signal) {

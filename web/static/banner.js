@@ -2,7 +2,9 @@
 
 import { getJSON } from "./api.js";
 import { button } from "./button.js";
+import { kindOf } from "./failure.js";
 import { element } from "./line.js";
+import { loginButton } from "./login.js";
 
 const EVERY = 2_000; // ms between two requests
 const PATIENCE = 3_000; // ms that an answer may take
@@ -13,15 +15,28 @@ const PAGES_EVERY = 60_000; // ms between two requests for the other nodes
  * @typedef {{state: string, why: string, cure: string, steps?: string}} Finding
  */
 
+/** The states that replace an old verdict, which may no longer be true. */
+const UNKNOWN = "unknown";
+const LOGGED_OUT = "logged out";
+
 /**
- * What the banner shows in place of an old verdict, which may no longer be true.
- * @type {Finding}
+ * Returns why the node has given no verdict.
+ * @param {any} err
+ * @returns {Finding}
  */
-const NO_ANSWER = {
-  state: "unknown",
-  why: "this node does not answer",
-  cure: "Open the web UI of another node, or run doozer status",
-};
+function findingOf(err) {
+  const elsewhere = "Open the web UI of another node, or run doozer status";
+  switch (kindOf(err)) {
+    case "down":
+      return { state: UNKNOWN, why: "this node does not answer", cure: elsewhere };
+    case "login":
+      return { state: LOGGED_OUT, why: "the node refuses your login", cure: "Its user may have been removed, or its secret replaced" };
+    case "permission":
+      return { state: UNKNOWN, why: `the node refuses this page: ${err.detail || err.error}`, cure: "Ask an administrator" };
+    default:
+      return { state: UNKNOWN, why: `this node answers, but cannot tell the state: ${err.detail || err.error}`, cure: elsewhere };
+  }
+}
 
 /**
  * Returns the findings of the node, the worst first.
@@ -29,8 +44,9 @@ const NO_ANSWER = {
  */
 async function askNode() {
   // While the cluster is down, the status is 503, and the error has the findings.
-  const { findings, steps } = await getJSON("health", {}, AbortSignal.timeout(PATIENCE)).catch((err) => err);
-  return findings ? [{ ...findings[0], steps }, ...findings.slice(1)] : [NO_ANSWER];
+  const answer = await getJSON("health", {}, AbortSignal.timeout(PATIENCE)).catch((err) => err);
+  const { findings, steps } = answer;
+  return findings ? [{ ...findings[0], steps }, ...findings.slice(1)] : [findingOf(answer)];
 }
 
 /**
@@ -80,6 +96,7 @@ function lineOf({ state, why, cure, steps }) {
     return line;
   }
   line.append(` ${why}. `, element("span", "cure", `${cure}.`));
+  if (state === LOGGED_OUT) line.append(" ", loginButton("Log in again", "health"));
   if (steps) line.append(" Steps: ", element("code", "", steps));
   return line;
 }
@@ -107,7 +124,7 @@ export async function followHealth(banner) {
   for (let shown = "", pagesDue = 0; ; await new Promise((resolve) => setTimeout(resolve, EVERY))) {
     if (document.hidden && shown) continue;
     const findings = await askNode();
-    const answers = findings[0] !== NO_ANSWER;
+    const answers = findings[0]?.state !== UNKNOWN;
     const words = JSON.stringify([findings, answers || location.hash]);
     if (words !== shown) {
       shown = words;
@@ -115,7 +132,7 @@ export async function followHealth(banner) {
       lines.replaceChildren(...findings.map(lineOf));
       if (!answers && pages.length > 0) lines.append(linksTo(pages));
     }
-    if (answers && findings[0]?.state !== "down" && performance.now() >= pagesDue) {
+    if (answers && !["down", LOGGED_OUT].includes(findings[0]?.state ?? "") && performance.now() >= pagesDue) {
       pagesDue = performance.now() + PAGES_EVERY;
       pages = await askForOtherPages().catch(() => pages);
     }

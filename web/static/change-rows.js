@@ -8,36 +8,39 @@ import { element } from "./line.js";
 import { DRAINED } from "./owned.js";
 import { reasonOf } from "./reason.js";
 import { format } from "./route.js";
-import { originOf, printable, size } from "./value.js";
+import { originOf, plural, printable, size } from "./value.js";
 
 const MOST = 20; // differences that one click shows
-
-/** Matches the end of the path of a contender's file in a lock or an election: the random name of its session, and a suffix. */
-const PLACE_IN_LOCK = /\/[A-Z2-7]{26}-[^/]+$/;
 
 /** @typedef {import("./change-runs.js").Change} Change */
 /** @typedef {import("./change-runs.js").Run} Run */
 
 /** A list with a row for each command. */
 export class ChangeRows {
+  /** Whether a filter may leave out some files of a command. */
+  isFiltered = false;
   #list;
+  #say;
   /** @type {Map<string, {state: string, row: HTMLElement}>} */
   #shown = new Map();
 
-  /** @param {HTMLElement} list */
-  constructor(list) {
+  /**
+   * @param {HTMLElement} list
+   * @param {(text: string) => void} say shows the progress and the outcome of an undo
+   */
+  constructor(list, say) {
     this.#list = list;
+    this.#say = say;
   }
 
   /**
    * Shows runs. Rows that stay the same keep their elements, with what the user has opened.
    * @param {Run[]} runs
-   * @param {boolean} hasOlder whether the log continues before the runs
+   * @param {number} loadedFrom the revision from which on the runs lack no change
    * @param {boolean} areNews whether new rows stand out
    */
-  show(runs, hasOlder, areNews) {
+  show(runs, loadedFrom, areNews) {
     const before = this.#shown;
-    const loadedFrom = hasOlder ? (runs.at(-1)?.oldest ?? 0) : 0;
     this.#shown = new Map();
     for (const [key, run] of foldRuns(runs)) {
       const isPart = (run.first.command?.begun ?? Infinity) + 1 < loadedFrom;
@@ -45,7 +48,7 @@ export class ChangeRows {
       let shown = before.get(key);
       if (shown?.state !== state) {
         const isOpen = Boolean(shown?.row.querySelector("ol"));
-        shown = { state, row: commandRow(run, isPart, isOpen) };
+        shown = { state, row: commandRow(run, summarize(run, isPart, this.isFiltered), isOpen, this.#say) };
         shown.row.classList.toggle("fresh", areNews);
       }
       this.#shown.set(key, shown);
@@ -63,19 +66,36 @@ export class ChangeRows {
 }
 
 /**
- * Returns the row of a command: its time, author and kind, its file or their number, its undo, and its reason.
+ * Says which files a command has changed.
  * @param {Run} run
  * @param {boolean} isPart whether older changes may belong to it
+ * @param {boolean} isFiltered
+ * @returns {string}
+ */
+function summarize({ changes, count, deleted, dir, move }, isPart, isFiltered) {
+  const drainMarks = changes.filter(({ verb }) => verb === "drain" || verb === "undrain");
+  if (drainMarks.length > 0) return drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
+  /** @param {number} n */
+  const files = (n) => `${isPart ? "at least " : ""}${plural(n, isFiltered ? "matching file" : "file")}`;
+  if (move) return `${files(count - deleted)} from ${move.from} to ${move.to}`;
+  return `${files(count)} in ${dir}${deleted ? `, ${deleted.toLocaleString("en")} deleted` : ""}`;
+}
+
+/**
+ * Returns the row of a command: its time, author and kind, its file or their number, its undo, and its reason.
+ * @param {Run} run
+ * @param {string} summary for a command with several files
  * @param {boolean} isOpen whether its files are listed
+ * @param {(text: string) => void} say
  * @returns {HTMLElement}
  */
-function commandRow(run, isPart, isOpen) {
+function commandRow(run, summary, isOpen, say) {
   const { first, count } = run;
   const kind = run.changes.find(({ verb }) => verb)?.verb ?? (count > 1 ? "txn" : undefined);
-  const row = count > 1 ? foldedRow(run, kind, isPart, isOpen) : new FileRow(first, kind).element;
+  const row = count > 1 ? foldedRow(run, kind, summary, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));
-  row.querySelector(".rev")?.after(kind === "drain" || kind === "undrain" ? "" : undoCell(row, run), reasonOf(run));
+  row.querySelector(".rev")?.after(kind === "drain" || kind === "undrain" ? "" : undoCell(row, run, say), reasonOf(run));
   return row;
 }
 
@@ -105,10 +125,10 @@ class FileRow {
    * @param {string} kind
    */
   constructor(change, kind = change.del ? "del" : "set") {
-    const { path, del = false, len = 0 } = change;
+    const { path, lock, del = false, len = 0 } = change;
     this.#change = change;
     const name = element("a", "name");
-    name.append(element("bdi", "", path.replace(PLACE_IN_LOCK, " (lock)"))); // see changes.css
+    name.append(element("bdi", "", lock ? `${lock} (lock)` : path)); // see changes.css
     name.href = format({ path });
     name.title = path;
     const value = element("span", "value stored");
@@ -158,15 +178,12 @@ function showValue(cell, { text, hex = "", cut = false }) {
  * Returns the row for several changes, with buttons that list them, without and with differences.
  * @param {Run} run
  * @param {string | undefined} kind
- * @param {boolean} isPart whether older changes may belong to it
+ * @param {string} summary
  * @param {boolean} isOpen
  * @returns {HTMLElement}
  */
-function foldedRow({ first, changes, count, deleted, dir }, kind, isPart, isOpen) {
-  const files = `${isPart ? "at least " : ""}${count.toLocaleString("en")} files in ${dir}`;
-  const name = element("span", "name summary", deleted ? `${files}, ${deleted.toLocaleString("en")} deleted` : files);
-  const drainMarks = changes.filter(({ verb }) => verb === "drain" || verb === "undrain");
-  if (drainMarks.length > 0) name.textContent = drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
+function foldedRow({ first, changes, count }, kind, summary, isOpen) {
+  const name = Object.assign(element("span", "name summary", summary), { title: summary });
   const toggle = button("", () => setOpen(toggle.ariaExpanded !== "true"));
   const [value, compare] = [element("span", "value"), element("span", "compare")];
   value.append(toggle);

@@ -3,6 +3,8 @@
 /** The changes that a run keeps. It only counts the others. */
 const KEPT = 200;
 
+/** @typedef {{from: string, to: string}} Move */
+
 /**
  * A change, as /v1/changes has it.
  * @typedef {object} Change
@@ -18,6 +20,8 @@ const KEPT = 200;
  * @property {string} [reason]
  * @property {string} [verb]
  * @property {boolean} [ofSession]
+ * @property {string} [lock]
+ * @property {Move} [move]
  * @property {string} [commandKey]
  * @property {{kind: string, begun: number}} [command]
  */
@@ -29,6 +33,7 @@ const KEPT = 200;
  * @property {Change} first the newest change
  * @property {Change[]} changes the newest ones
  * @property {string} reason the newest one, or ""
+ * @property {Move | undefined} move the paths, if the changes are a move
  * @property {number} count of all changes
  * @property {number} deleted how many of them are deletions
  * @property {string} dir the directory that has all files, with a slash at its end
@@ -44,12 +49,13 @@ const KEPT = 200;
 export function runsOf(changes) {
   return joinRuns(
     changes.map((change) => {
-      const { path, rev, del, reason = "", commandKey } = change;
+      const { path, rev, del, reason = "", move, commandKey } = change;
       return {
         key: commandKey ?? String(rev),
         first: change,
         changes: [change],
         reason,
+        move,
         count: 1,
         deleted: del ? 1 : 0,
         dir: dirOf(path),
@@ -103,6 +109,7 @@ function sumOf(newer, older) {
     ...newer,
     changes: newer.changes.length < KEPT ? [...newer.changes, ...older.changes].slice(0, KEPT) : newer.changes,
     reason: newer.reason || older.reason,
+    move: newer.move ?? older.move,
     count: newer.count + older.count,
     deleted: newer.deleted + older.deleted,
     dir,

@@ -3,12 +3,14 @@
 import { button } from "./button.js";
 import { ChangeRows } from "./change-rows.js";
 import { joinRuns, runsOf } from "./change-runs.js";
+import { describeAge, explainRead, isRefusal, isTransient, RETRY } from "./failure.js";
 import { explain } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
-import { changesOf, selectionOf } from "./log.js";
+import { changesOf, searchOf } from "./log.js";
 import { endOfLog, LogGaps } from "./log-gaps.js";
+import { write } from "./table.js";
 
 const PAGE = 100; // changes requested at once
 const LONG_PAGE = 1000; // the same within a command of several transactions
@@ -20,7 +22,10 @@ export class Changes {
   #filter = null; // the filter of the shown changes; null while the view is hidden
   #selection; // the changes that it stands for
   #runs = []; // the shown changes, without gaps
-  #hasOlder = false; // whether the node may have changes before them
+  #loadedFrom = 0; // the revision from which on they lack no change
+  #upTo = 0; // the revision up to which they lack no change; 0 if that is not known
+  #asOf = 0; // when the node last answered, in ms
+  #retry = 0; // a timer, after a request has failed
   #newest = true; // whether they begin with the newest change
   #journal = null; // aborts the search of the journal, once the user has asked for that
   #paused = false;
@@ -32,18 +37,23 @@ export class Changes {
   #pause = button("Pause", () => this.#toggle());
   #news = button("Newer changes", () => this.#top(), "primary");
   #list = element("ol", "log");
-  #rows = new ChangeRows(this.#list);
+  #rows = new ChangeRows(this.#list, (text) => write(this.#notice, text));
+  #problem = element("p", "asof");
+  #notice = element("p", "notice"); // about an undo
   #end = element("p", "quiet");
   #gaps = new LogGaps();
 
   constructor(el, route) {
     this.#element = el;
-    this.#field = new FilterField(route, () => this.#list.focus());
+    this.#field = new FilterField(route, () => this.#list.focus(), { placeholder: "Filter: path, author, reason or /config/**", label: "Filter by path, author or reason" });
     this.#list.tabIndex = -1;
     const tools = this.#field.element;
     tools.append(this.#pause, this.#news);
-    el.append(tools, this.#list, this.#end, this.#gaps.element);
-    this.#list.addEventListener("undo", () => this.#paused || this.#toggle());
+    this.#problem.role = "alert";
+    this.#notice.role = "status";
+    const head = element("div", "head");
+    head.append(tools, this.#problem, this.#notice);
+    el.append(head, this.#list, this.#end, this.#gaps.element);
     el.addEventListener("scroll", () => this.#scrolled());
     this.#bottom = new IntersectionObserver((seen) => seen.at(-1).isIntersecting && this.#more(), { root: el, rootMargin: "400px" });
   }
@@ -51,8 +61,11 @@ export class Changes {
   show({ filter }) {
     if (filter === this.#filter) return;
     this.#filter = filter;
-    this.#selection = selectionOf(filter);
-    this.#replace([]);
+    this.#selection = searchOf(filter);
+    this.#rows.isFiltered = filter !== "" && filter !== "/";
+    this.#clear();
+    this.#end.textContent = "Searching…";
+    write(this.#notice, "");
     this.#field.show(filter);
     this.#top();
   }
@@ -60,14 +73,25 @@ export class Changes {
   hide() {
     this.#latest.stop();
     this.#journal?.abort();
+    clearTimeout(this.#retry);
     this.#filter = null;
   }
 
   changed(files) {
     const selected = files.filter(({ path }) => this.#selection.has(path));
     if (selected.length === 0) return;
-    if (this.#paused || !this.#newest || this.#element.scrollTop > 0) this.#news.hidden = false;
-    else this.#latest.soon(selected);
+    if (!this.#isHeld) this.#latest.soon(selected);
+    else if (!this.#selection.text) this.#news.hidden = false;
+    else if (this.#news.hidden) this.#latest.soon(selected); // only the node knows whether they match
+  }
+
+  refresh() {
+    this.#latest.soon();
+  }
+
+  // Whether new changes have to wait, so that the list holds still.
+  get #isHeld() {
+    return this.#paused || !this.#newest || this.#element.scrollTop > 0;
   }
 
   // Starts again with the newest changes.
@@ -91,23 +115,27 @@ export class Changes {
   // Shows new changes. If there are more than one answer holds, the list starts again with that answer. So the list
   // has no gaps, and the work does not grow with the number of changes.
   async #load(signal) {
-    const page = await this.#ask(0, signal);
+    const known = this.#upTo;
+    const page = await this.#ask({ known }, signal);
     if (!page) return;
     const fresh = page.changes.filter(({ rev }) => rev > (this.#runs[0]?.newest ?? 0));
-    if (this.#paused && !this.#wanted) { // the request is from before the pause
+    if (this.#isHeld && !this.#wanted) {
       if (fresh.length > 0) this.#news.hidden = false;
+      else this.#upTo = page.rev;
       return;
     }
 
     this.#wanted = false;
     const hasOnlyOlder = this.#journal && page.changes.length === 0 && this.#runs.length < MOST; // all are from the journal
-    if (fresh.length < page.changes.length || hasOnlyOlder) {
+    const adjoins = known > 0 && (page.next ?? page.floor) <= known + 1 && (this.#runs.length > 0 || fresh.length === 0);
+    if (fresh.length < page.changes.length || hasOnlyOlder || adjoins) {
       this.#put(runsOf(fresh), true);
     } else {
-      this.#hasOlder = Boolean(page.next);
+      this.#loadedFrom = loadedFrom(page);
       this.#replace(fresh);
       this.#tell(page);
     }
+    this.#upTo = page.rev;
     return page.rev;
   }
 
@@ -116,10 +144,12 @@ export class Changes {
     const last = this.#runs.at(-1);
     const signal = this.#journal?.signal;
     if (!last && !signal) return;
+    const query = { before: last?.oldest, limit: last?.first.command ? LONG_PAGE : PAGE, journal: Boolean(signal) };
     const selection = this.#selection;
-    const page = await this.#ask(last?.oldest, signal, last?.first.command ? LONG_PAGE : PAGE, Boolean(signal)).catch(() => null); // aborted
+    const page = await this.#ask(query, signal, () => this.#more()).catch(() => null); // aborted
     if (!page || selection !== this.#selection || last?.oldest !== this.#runs.at(-1)?.oldest) return;
-    this.#hasOlder = Boolean(page.next);
+    const hasGaps = page.missing.length > 0 || this.#gaps.hasGaps;
+    if (!hasGaps) this.#loadedFrom = loadedFrom(page);
     this.#put(runsOf(page.changes), false);
     this.#tell(page);
   }
@@ -130,17 +160,37 @@ export class Changes {
     this.#more();
   }
 
-  async #ask(before, signal, limit = PAGE, journal = false) {
+  // Returns a page of the log, or else says why there is none, and calls again later.
+  async #ask(query, signal, again = () => this.#latest.soon()) {
+    const selection = this.#selection;
     try {
-      const { glob, clients } = this.#selection;
-      const page = await changesOf(glob, { limit, before, clients, journal }, signal);
+      const { glob, clients, text } = selection;
+      const page = await changesOf(glob, { limit: PAGE, clients, text, ...query }, signal);
       signal?.throwIfAborted();
+      this.#asOf = Date.now();
+      this.#complain("");
       return page;
     } catch (err) {
       signal?.throwIfAborted();
-      this.#end.textContent = explain(err);
+      if (selection !== this.#selection || this.#filter === null) return null;
+      if (isRefusal(err)) this.#clear();
+      const why = err.status === 400 ? explain(err) : explainRead(err, "the changes");
+      this.#complain(this.#runs.length > 0 ? `${why} ${describeAge(this.#asOf)}` : why);
+      clearTimeout(this.#retry);
+      if (isTransient(err)) this.#retry = setTimeout(this.#runs.length > 0 ? again : () => this.#top(), RETRY);
       return null;
     }
+  }
+
+  #complain(problem) {
+    write(this.#problem, problem);
+    this.#element.classList.toggle("failed", problem !== "");
+  }
+
+  #clear() {
+    this.#upTo = 0;
+    this.#wanted = true;
+    this.#replace([]);
   }
 
   #replace(changes) {
@@ -148,7 +198,7 @@ export class Changes {
     this.#journal = null;
     this.#gaps.clear();
     this.#runs = runsOf(changes);
-    this.#rows.show(this.#runs, this.#hasOlder, false);
+    this.#rows.show(this.#runs, this.#loadedFrom, false);
   }
 
   // Adds runs above or below. If there are too many then, it removes runs at the other end.
@@ -156,12 +206,13 @@ export class Changes {
     const all = joinRuns(above ? [...runs, ...this.#runs] : [...this.#runs, ...runs]);
     this.#runs = above ? all.slice(0, MOST) : all.slice(-MOST);
     if (all.length > MOST && above) {
-      this.#hasOlder = true;
+      this.#loadedFrom = this.#runs.at(-1).oldest;
       this.#goOn();
     } else if (all.length > MOST) {
       this.#newest = this.#news.hidden = false;
+      this.#upTo = 0;
     }
-    this.#rows.show(this.#runs, this.#hasOlder, above);
+    this.#rows.show(this.#runs, this.#loadedFrom, above);
   }
 
   // Shows where the log ends, or prepares to load more if the last page was not its end.
@@ -187,3 +238,6 @@ export class Changes {
     this.#bottom.observe(this.#end);
   }
 }
+
+// The revision from which on a list lacks no change, if it ends with a page. The node can have lost the beginning of a command.
+const loadedFrom = ({ next, floor }) => next ?? floor;

@@ -24,9 +24,11 @@ export function even(values) {
 export function decades(values) {
   if (values.length === 0) return decades([100]); // any scale will do
   const least = Math.floor(Math.log10(Math.min(...values)));
-  const most = Math.max(least + 1, Math.ceil(Math.log10(Math.max(...values))));
-  const marks = Array.from({ length: most - least + 1 }, (_, i) => 10 ** (least + i));
-  return { marks, height: (value) => (Math.log10(value) - least) / (most - least) };
+  const span = Math.max(1, Math.ceil(Math.log10(Math.max(...values))) - least);
+  const step = Math.ceil(span / STEPS); // the labels of more marks would not fit
+  const count = Math.ceil(span / step);
+  const marks = Array.from({ length: count + 1 }, (_, i) => 10 ** (least + i * step));
+  return { marks, height: (value) => (Math.log10(value) - least) / (count * step) };
 }
 
 // The path of a line through values, without the undefined ones. The last value is at the right edge, and most values

@@ -1,8 +1,10 @@
 // The view of the busiest clients of all nodes. Only administrators get the list.
 
-import { ApiError, getJSON } from "./api.js";
+import { getJSON } from "./api.js";
 import { button } from "./button.js";
+import { explainRead, kindOf } from "./failure.js";
 import { element } from "./line.js";
+import { login, loginButton } from "./login.js";
 import { Table, write } from "./table.js";
 import { size } from "./value.js";
 
@@ -78,7 +80,7 @@ export class ClientsView {
   #query = { by: "client", sort: "load", limit: ROWS };
   /** @type {AbortController | null} */
   #shown = null;
-  #admitted = false; // until then the browser may ask for a secret, which takes its time
+  #logIn = loginButton("Log in as an administrator", "clients?limit=1", () => this.show());
 
   /** @param {HTMLElement} target */
   constructor(target) {
@@ -91,17 +93,23 @@ export class ClientsView {
       `Up to ${ROWS} clients of all nodes. Rates are averages of the last 5 to 10 seconds. ` +
       "An address has a port if one connection causes most of its load.";
     this.#content.append(choices, frame, element("p", "note", note));
-    target.append(this.#problem, this.#content);
+    this.#content.hidden = this.#logIn.hidden = true;
+    target.append(this.#problem, this.#logIn, this.#content);
   }
 
   show() {
-    this.hide();
+    this.#shown?.abort();
     this.#shown = new AbortController();
     void this.#follow(this.#shown.signal);
   }
 
   hide() {
     this.#shown?.abort();
+    this.#content.hidden = true; // its figures would be old at the next visit
+  }
+
+  refresh() {
+    this.show();
   }
 
   changed() {
@@ -143,21 +151,21 @@ export class ClientsView {
 
   /** @param {AbortSignal} gone */
   async #look(gone) {
-    const signal = this.#admitted ? AbortSignal.any([gone, AbortSignal.timeout(PATIENCE)]) : gone;
+    const signal = AbortSignal.any([gone, AbortSignal.timeout(PATIENCE)]);
     try {
       /** @type {{clients: Client[], missing?: {addr: string, error: string}[]}} */
       const list = await getJSON("clients", this.#query, signal);
-      this.#admitted = true;
+      this.#logIn.hidden = true;
       const missing = (list.missing ?? []).map(({ addr, error }) => `The clients of ${addr} are missing: ${error}.`);
       write(this.#problem, missing.join(" "));
       this.#table.show(list.clients.map((client) => ({ cells: cellsOf(client, this.#query.by) })));
       this.#content.hidden = false;
     } catch (err) {
       if (gone.aborted) return;
-      const denied = err instanceof ApiError && [401, 403].includes(err.status);
-      if (denied) this.hide(); // each further request would be a line in the audit log
-      const why = err instanceof ApiError ? err.message : "this node is unreachable";
-      write(this.#problem, denied ? "Only administrators see the clients." : `No data: ${why}.`);
+      const isDenied = kindOf(err) === "permission";
+      if (isDenied) this.hide(); // each further request would be a line in the audit log
+      write(this.#problem, isDenied ? "You are not permitted to see the clients: only administrators are." : explainRead(err, "the clients"));
+      this.#logIn.hidden = !isDenied || login.user !== ""; // the node asks a user for no other password
       this.#content.hidden = true;
     }
   }

@@ -3,25 +3,23 @@
 import { element } from "./line.js";
 import { Table } from "./table.js";
 
-/** @typedef {{dir: string, bytes: number, max_bytes: number}} Quota */
+/** @typedef {{dir?: string, bytes: number, max_bytes: number, state?: "nearly full" | "full"}} Storage */
 /** @typedef {{addr: string, subject: string, ca?: boolean, due?: string, expires?: string}} Certificate */
 /** @typedef {{look: string, cells: Record<string, string>}} Row */
 
 /**
- * The part of a node's status that these tables show.
- * @typedef {{bytes: number, max_bytes: number, quotas?: Quota[], certificates?: Certificate[], time: string}} Status
+ * The part of /v1/cluster that these tables show.
+ * @typedef {{storage?: Storage[], restricted?: boolean, node: {certificates?: Certificate[], time: string}}} Cluster
  */
 
-// The percentages from which the verdict says "nearly full" and "full".
-const NEARLY_FULL = 90;
-const FULL = 99;
+const LOOKS = { "nearly full": "weak", full: "bad" };
 
 /** The sections "Storage" and "Certificates". */
 export class Limits {
   element = element("div", "limits");
   #room = new Table("The store and its quotas", { Directory: "path", State: "look", Size: "amount", Limit: "amount" });
   #certificates = new Table("Certificates of nodes and CAs", { Of: "address", State: "look", Expires: "amount" });
-  #noRoom = element("p", "note", "The size is shown to users that may read all files.");
+  #noRoom = element("p", "note", "You are not permitted to see the store's size: that needs the permission to read all files.");
   #noTLS = element("p", "note", "The cluster runs without TLS.");
 
   constructor() {
@@ -33,12 +31,11 @@ export class Limits {
     this.element.hidden = true;
   }
 
-  /** @param {Status} status */
-  show({ bytes, max_bytes, quotas = [], certificates = [], time }) {
-    const room = bytes > 0 ? [{ dir: "the store", bytes, max_bytes }, ...quotas] : quotas;
-    this.#room.show(room.map(roomRow));
-    this.#room.element.hidden = room.length === 0;
-    this.#noRoom.hidden = bytes > 0;
+  /** @param {Cluster} cluster */
+  show({ storage = [], restricted = false, node: { certificates = [], time } }) {
+    this.#room.show(storage.map(roomRow));
+    this.#room.element.hidden = storage.length === 0;
+    this.#noRoom.hidden = !restricted;
 
     const rows = certificates.map((one) => certificateRow(one, Date.parse(time)));
     const distinct = new Map(rows.map((row) => [JSON.stringify(row.cells), row])); // nodes share their CAs
@@ -50,14 +47,14 @@ export class Limits {
 }
 
 /**
- * @param {Quota} quota
+ * @param {Storage} storage
  * @returns {Row}
  */
-function roomRow({ dir, bytes, max_bytes: most }) {
+function roomRow({ dir = "the store", bytes, max_bytes: most, state }) {
   const cells = { Directory: dir, Size: decimalSize(bytes) };
   if (most < 0) return { look: "free", cells: { ...cells, State: "no limit" } };
   const percent = Math.floor((100 * bytes) / Math.max(most, 1));
-  const look = percent >= FULL ? "bad" : percent >= NEARLY_FULL ? "weak" : "well";
+  const look = state ? LOOKS[state] : "well";
   return { look, cells: { ...cells, State: `${percent} % used`, Limit: decimalSize(most) } };
 }
 

@@ -5,23 +5,28 @@ import { Charts } from "./cluster-charts.js";
 import { Limits } from "./cluster-limits.js";
 import { newNodes, rowsOf } from "./cluster-nodes.js";
 import { Recovery } from "./cluster-recovery.js";
+import { describeAge, explainRead, isRefusal } from "./failure.js";
 import { element } from "./line.js";
 import { write } from "./table.js";
 
 const EVERY = 1_000; // ms between two requests
 const PATIENCE = 3_000; // ms that an answer may take
 
-// Facts about this node only, from its status.
+const HIDDEN = "not permitted";
+
+// Facts about this node only, from its status. Those about the whole tree are hidden from a restricted user.
 const FACTS = [
   ["Read lease", (node) => (node.lease_ms === 0 ? "no" : "yes")],
   ["Oldest revision kept", (node) => node.first_kept],
-  ["Clients", (node) => node.clients],
-  ["Sessions", (node) => node.sessions],
+  ["Clients", (node, restricted) => (restricted ? HIDDEN : node.clients)],
+  ["Sessions", (node, restricted) => (restricted ? HIDDEN : node.sessions)],
 ];
 
 export class ClusterView {
   #element;
   #stale = element("p", "asof");
+  #content = element("div", "content");
+  #noCharts = element("p", "note", "You are not permitted to see the charts: they need the permission to read all files.");
   #nodes = newNodes();
   #limits = new Limits();
   #recovery = new Recovery();
@@ -41,12 +46,15 @@ export class ClusterView {
       pair.append(element("dt", "", name), this.#facts[i]);
       facts.append(pair);
     });
-    this.#element.append(this.#stale, frame, this.#limits.element, this.#recovery.element, element("h2", "", "This node"), facts, this.#charts.element);
+    this.#content.append(frame, this.#limits.element, this.#recovery.element, element("h2", "", "This node"), facts, this.#noCharts, this.#charts.element);
+    this.#element.append(this.#stale, this.#content);
   }
 
   show() {
     if (this.#shown) return;
     this.#shown = new AbortController();
+    this.#content.hidden = true; // its figures are from the last visit
+    write(this.#stale, "");
     this.#follow(this.#shown.signal);
   }
 
@@ -79,16 +87,20 @@ export class ClusterView {
     this.#element.classList.remove("outdated");
     write(this.#stale, "");
     this.#nodes.show(rowsOf(cluster));
-    this.#limits.show(cluster.node);
+    this.#limits.show(cluster);
     this.#recovery.show(cluster);
-    FACTS.forEach(([, of], i) => write(this.#facts[i], String(of(cluster.node))));
+    FACTS.forEach(([, of], i) => write(this.#facts[i], String(of(cluster.node, cluster.restricted))));
+    this.#content.hidden = false;
+    this.#noCharts.hidden = !cluster.restricted;
+    this.#charts.element.hidden = Boolean(cluster.restricted);
     this.#charts.show(stats);
   }
 
-  // Keeps what is shown, but marks it as old.
+  // Keeps what is shown, but marks it as old, unless the user may no longer see it.
   #old(err) {
     this.#element.classList.add("outdated");
-    const why = err.status ? err.message : "this node is unreachable";
-    write(this.#stale, this.#looked ? `Last updated at ${new Date(this.#looked).toLocaleTimeString()}: ${why}.` : `No data: ${why}.`);
+    if (isRefusal(err)) this.#content.hidden = true;
+    const why = explainRead(err, "the state of the cluster");
+    write(this.#stale, this.#content.hidden ? why : `${why} ${describeAge(this.#looked)}`);
   }
 }

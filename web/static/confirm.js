@@ -29,6 +29,15 @@ export function openDialog(title, content) {
 }
 
 /**
+ * Returns the elements for the warnings of a dialog, with one more while the cluster is down.
+ * @param {string[]} warnings
+ * @returns {HTMLElement[]}
+ */
+export function warningsOf(warnings) {
+  return (isClusterDown() ? [...warnings, NO_QUORUM] : warnings).map((text) => element("p", "warning", text));
+}
+
+/**
  * Asks in a dialog, and returns whether the user agrees. Cancel has the focus, so a repeated Enter declines.
  * @param {object} content
  * @param {string} content.question
@@ -48,11 +57,12 @@ export function confirmAction({ question, details, warnings = [], action, previe
   buttons.append(cancel, button(action, agree, "danger"));
   preview?.classList.add("preview");
   const paragraphs = details.map((text) => element("p", "", text));
-  const risks = isClusterDown() ? [...warnings, NO_QUORUM] : warnings;
-  const marked = risks.map((text) => element("p", "warning", text));
-  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", field ?? "", ...marked, buttons]);
+  const risks = element("div", "warnings");
+  const marked = warningsOf(warnings);
+  risks.append(...marked);
+  const dialog = openDialog(question, [...paragraphs, preview ?? "", reason?.element ?? "", field ?? "", risks, buttons]);
   dialog.classList.toggle("panel", Boolean(preview));
   dialog.role = "alertdialog";
-  dialog.ariaDescription = [...risks, ...details].join(" ");
+  dialog.ariaDescription = [...marked.map((el) => el.textContent), ...details].join(" ");
   return new Promise((resolve) => dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes")));
 }

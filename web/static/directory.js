@@ -1,16 +1,19 @@
 // The actions for a directory: download and deletion.
 
-import { request } from "./api.js";
+import { getJSON, request } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { element } from "./line.js";
-import { sessionOf } from "./owned.js";
 import { commit } from "./undo.js";
 import { plural } from "./value.js";
 
-const DELDIR_TAG = "ZAGgnVVCAAAA"; // that of "doozer deldir": see undo.Mark
 const KEEP = 60_000; // ms for the browser to begin saving a download
-const MOST_UNDONE = 100_000; // files in a plan of the node: maxPlanned
-const ENTRY_WEIGHT = 150; // bytes that a file takes in addition to its path and value
+
+/** The warning for each value of a plan's undoBy that needs one. */
+const UNDO_LIMITS = {
+  page: "",
+  command: "This page cannot undo the deletion of so many files. Only doozer undo can, while the history or a journal has them.",
+  nothing: "This deletion cannot be undone: it is larger than the history, and the node has no journal. Save a copy first.",
+};
 
 /** @typedef {import("./reason.js").Reason} Reason */
 
@@ -25,67 +28,49 @@ export async function downloadDirectory(path, past) {
   const answer = await request("GET", "export", { query: { path, at: past, local: 1 } });
   const link = element("a");
   link.href = URL.createObjectURL(await answer.blob());
-  link.download = `${path.slice(1).replace(/[/:]/g, "-")}.jsonl`;
+  link.download = `${path.slice(1).replace(/[/:]/g, "-") || "all"}.jsonl`;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), KEEP);
   return link.download;
 }
 
 /**
- * The files below a directory: their number, how many belong to sessions, their latest revision, and the bytes that their
- * deletion takes in the history. doozer deldir has the same estimate.
- * @typedef {{path: string, count: number, owned: number, rev: number, bytes: number}} Contents
+ * The answer of /v1/deletion-plan, with the directory's path.
+ * @typedef {{path: string, rev: number, count: number, sessions: number, tag: string, undoBy: keyof typeof UNDO_LIMITS}} Plan
  */
 
 /**
- * @param {import("./tree.js").Tree} tree
+ * Asks the node what the deletion of a directory would remove.
  * @param {string} path
- * @returns {Contents}
+ * @returns {Promise<Plan>}
  */
-export function contentsOf(tree, path) {
-  const contents = { path, count: 0, owned: 0, rev: 0, bytes: 0 };
-  const dir = tree.find(path);
-  for (const file of dir?.entries ? tree.files(dir) : []) {
-    contents.count++;
-    contents.bytes += ENTRY_WEIGHT + 2 * file.path.length + (file.len ?? 0);
-    contents.rev = Math.max(contents.rev, file.rev);
-    if (sessionOf(tree, file.path)) contents.owned++;
-  }
-  return contents;
+export async function planDeletion(path) {
+  return { path, ...(await getJSON("deletion-plan", { path, local: 1 })) };
 }
 
 /**
  * Asks whether to delete a directory.
- * @param {Contents} contents
- * @param {{max_history?: number, max_history_bytes?: number, recovery?: {on: boolean, own_journal?: object}}} node its status
+ * @param {Plan} plan
  * @param {Reason} reason
  * @returns {Promise<boolean>}
  */
-export function confirmDeletion({ path, count, owned, bytes }, node, reason) {
-  const details = ["All clients see the deletion at once."];
-  if (owned > 0) {
-    details.push(`Sessions own ${plural(owned, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`);
-  }
-  const hasJournal = node.recovery?.on || node.recovery?.own_journal;
-  if (!hasJournal && (count >= (node.max_history ?? Infinity) || bytes > (node.max_history_bytes ?? Infinity))) {
-    details.push("This deletion cannot be undone: it is larger than the history, and the node has no journal. Save a copy first.");
-  } else if (count > MOST_UNDONE) {
-    details.push(`This page cannot undo the deletion of more than ${plural(MOST_UNDONE, "file")}. Only doozer undo can, while the history or a journal has them.`);
-  }
+export function confirmDeletion({ path, count, sessions, undoBy }, reason) {
+  const owned = `Sessions own ${plural(sessions, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`;
+  const warnings = [sessions > 0 ? owned : "", UNDO_LIMITS[undoBy]].filter(Boolean);
   const action = `Delete ${plural(count, "file")}`;
-  return confirmAction({ question: `${action} below ${path}?`, details, action, reason });
+  return confirmAction({ question: `${action} below ${path}?`, details: ["All clients see the deletion at once."], warnings, action, reason });
 }
 
 /**
- * Deletes a directory if it still has exactly these files, and returns the revision of the deletion.
- * @param {Contents} contents
+ * Deletes a directory if it still has exactly the files of a plan, and returns the revision of the deletion.
+ * @param {Plan} plan
  * @param {Reason} reason
  * @returns {Promise<number>}
  */
-export function deleteDirectory({ path, count, rev }, reason) {
+export function deleteDirectory({ path, count, rev, tag }, reason) {
   const steps = [
     { op: "compare-range", path, of: "files", is: "=", rev: count },
     { op: "del-range", path, rev },
   ];
-  return commit({ tag: DELDIR_TAG, files: [steps] }, reason);
+  return commit({ tag, files: [steps] }, reason);
 }

@@ -119,7 +119,7 @@ export class Editor {
       if (!warning) return true;
       this.#say(sentence(warning));
       if (line) this.#field.selectionStart = this.#field.selectionEnd = lines(this.#field.value).slice(0, line - 1).join("").length;
-      return await confirmAction({ question: `Save ${this.#path} anyway?`, details: [sentence(warning)], action: "Save anyway" });
+      return await confirmAction({ question: `Save ${this.#path} anyway?`, details: [], warnings: [sentence(warning)], action: "Save anyway" });
     } catch (err) {
       this.#say(`${explain(err)} Your text was not saved this time, and is still here.`);
       return false;

@@ -1,6 +1,13 @@
 // Why a request has failed, in the terms in which a user can act on it.
 
 import { ApiError } from "./api.js";
+import { format } from "./moment.js";
+
+/** The ms before a view repeats a read that has failed. */
+export const RETRY = 2_000;
+
+export const NO_ANSWER = "This node does not answer.";
+export const LOGIN_REFUSED = "The node refuses your login. Log in again.";
 
 /**
  * The kind of a failure: the node does not answer, it refuses the login, the user lacks a permission, or the node answers and
@@ -19,6 +26,24 @@ export function kindOf(err) {
   if (err.status === 403) return "permission";
   return err.status >= 502 && !/^[A-Z_]+$/.test(err.error) ? "down" : "unreadable";
 }
+
+/**
+ * Whether the user may not read the data. A view then drops what it has, whereas it keeps an old state after other errors.
+ * @param {unknown} err
+ */
+export const isRefusal = (err) => ["login", "permission"].includes(kindOf(err));
+
+/**
+ * Whether the same read can succeed later, while the user's permissions stay as they are.
+ * @param {any} err
+ */
+export const isTransient = (err) => !(err instanceof ApiError) || err.status === 401 || err.status === 429 || err.status >= 500;
+
+/**
+ * Says that a view shows an old state.
+ * @param {number} asOf when the view has read it, in ms
+ */
+export const describeAge = (asOf) => `The page shows the last state that it could read, at ${format(new Date(asOf))}.`;
 
 /** Whether the banner says that the cluster is down. */
 export const isClusterDown = () => document.body.dataset.health === "down";
@@ -41,9 +66,9 @@ export const NO_QUORUM = "This node has no quorum: it cannot reach a majority of
 export function explainRead(err, what) {
   switch (kindOf(err)) {
     case "down":
-      return "This node does not answer.";
+      return NO_ANSWER;
     case "login":
-      return "The node refuses your login. Reload the page, and log in again.";
+      return LOGIN_REFUSED;
     case "permission":
       return `You are not permitted to read ${what}.`;
     default:

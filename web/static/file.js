@@ -3,20 +3,23 @@
 import { getJSON } from "./api.js";
 import { button } from "./button.js";
 import { confirmAction } from "./confirm.js";
-import { confirmDeletion, contentsOf, deleteDirectory, downloadDirectory } from "./directory.js";
+import { confirmDeletion, deleteDirectory, downloadDirectory, planDeletion } from "./directory.js";
 import { editable } from "./edit.js";
 import { Edits } from "./edits.js";
+import { describeAge, isRefusal, isTransient, RETRY } from "./failure.js";
 import { download, entriesOf, factsOf, lastChangeOf, valueOf } from "./filebody.js";
-import { compared, History } from "./filehistory.js";
+import { History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
-import { hadFiles } from "./log.js";
+import { hadFiles, isClientsFile } from "./log.js";
+import { login } from "./login.js";
 import { newFile } from "./newfile.js";
-import { isName, sessionOf } from "./owned.js";
 import { Reason } from "./reason.js";
+import { confirmRestore } from "./restore.js";
 import { format } from "./route.js";
 import { askForTransfer, commitTransfer } from "./transfer.js";
+import { commit, explainUndo } from "./undo.js";
 import { Undo } from "./undoview.js";
 import { confirmUpload, uploadButton } from "./upload.js";
 import { nameRevision, plural } from "./value.js";
@@ -26,19 +29,19 @@ const TICK = 1000; // ms between two updates of a file's age, and of the time th
 const OWN = /^\/ctl(\/|$)/; // the cluster's own paths
 
 export class FilePanel {
-  user = ""; // the name of the user, whose rules decide about writes; "" for clients with a secret of the cluster, or none
   #route;
   #element;
   #tree; // the live one
-  #closed; // called when the panel closes while it has the keyboard's focus
+  #closePanel; // (hadFocus): hides the panel
   #open; // shows the panel, also for a directory on a phone, and gives it the focus
   #place = { path: "", rev: 0 };
   #now = null; // the content when it was last read
   #wanted = ""; // a path where the user wants a new file, if there is none
-  #failed = false; // whether the last read failed
+  #asOf = 0; // when #now was read, in ms
+  #retry = 0; // a timer, after a read has failed
   #down = false; // whether the panel says that the node takes no writes
   #hadFiles = false; // whether files were deleted at or below the path, which its history does not show
-  #isRestoring = false; // whether an old value is being read, so that a second click asks no second question
+  #isPlanning = false; // whether a plan is being requested, so that a second click asks no second question
   #failedTransfer = null; // the dialog begins with its path and its reason again
   #history = null;
   #undo = null;
@@ -48,25 +51,27 @@ export class FilePanel {
   #name = element("h2", "path");
   #facts = element("p", "facts");
   #origin = element("p", "origin");
+  #problem = element("p", "asof"); // why the last read has failed
   #notice = element("p", "notice");
   #tools = element("p", "buttons");
   #body = element("div", "body");
   #past = element("section", "history");
   #below = element("a", "", "All changes below this directory");
 
-  constructor(el, route, tree, { closed, open }) {
+  constructor(el, route, tree, { close: closePanel, open }) {
     this.#tree = tree;
     this.#route = route;
     this.#element = el;
-    this.#closed = closed;
+    this.#closePanel = closePanel;
     this.#open = open;
     this.#name.tabIndex = -1;
     this.#notice.setAttribute("role", "status");
+    this.#problem.role = "alert";
     const close = button("×", () => this.#close(), "close");
     close.setAttribute("aria-label", "Close");
     const head = element("header");
     head.append(this.#name, button("Copy path", () => this.#copy(), "copy"), close);
-    el.append(head, this.#origin, this.#facts, this.#notice, this.#tools, this.#body, this.#past);
+    el.append(head, this.#problem, this.#origin, this.#facts, this.#notice, this.#tools, this.#body, this.#past);
     document.addEventListener("keydown", (e) => {
       if (e.key !== "Escape" || e.defaultPrevented || el.hidden) return;
       e.preventDefault();
@@ -78,7 +83,9 @@ export class FilePanel {
   show({ path, rev }) {
     if (path === this.#place.path && rev === this.#place.rev) return;
     if (path !== this.#place.path) this.#keepFocus(() => this.#turn(path));
+    else this.#keepFocus(() => this.#forget(rev));
     this.#place = { path, rev };
+    this.#tell("");
     const shown = this.#tree.find(path)?.file;
     this.#latest.stop();
     this.#latest.soon(shown ? [shown] : []);
@@ -87,6 +94,7 @@ export class FilePanel {
   hide() {
     this.#history?.stop();
     this.#latest.stop();
+    clearTimeout(this.#retry);
     this.#place = { path: "", rev: 0 };
   }
 
@@ -97,73 +105,97 @@ export class FilePanel {
   changed(files) {
     const { path } = this.#place;
     const concerns = (file) => file.path === path || file.path.startsWith(path + "/") || file.path === `/ctl/link${path}`;
-    const own = files.filter(concerns);
-    if (this.#failed || this.#down || own.length > 0) this.#latest.soon(own);
+    const own = files.filter(path === "/" ? (file) => isClientsFile(file.path) : concerns);
+    if (this.#down || own.length > 0) this.#latest.soon(own);
+  }
+
+  refresh() {
+    this.#latest.soon();
+  }
+
+  // Removes the content and its buttons, because they are not those of the revision that the panel is about; 0 is now.
+  #forget(rev) {
+    this.#now = null;
+    for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
+    this.#history?.mark({ past: rev }, false);
+    this.#undo?.offer(false, rev);
   }
 
   // Switches to another path.
   #turn(path) {
-    this.#now = null;
+    this.#forget(0);
     this.#down = false;
     this.#hadFiles = false;
     this.#failedTransfer = null;
     this.#name.textContent = path;
     this.#say("");
-    for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
     this.#history?.stop();
     this.#history = new History(path, {
       restore: (change) => this.#restore(path, change),
       undo: OWN.test(path) ? null : ({ rev }) => this.#undo.takeBack(rev),
-      grown: (signal) => this.#offerForOlderRows(path, signal),
+      grown: () => this.#offerForOlderRows(),
     });
-    this.#undo = new Undo(path, (done, act, reason) => this.#write(path, done, act, reason));
+    this.#undo = new Undo(path, (text) => this.#report(path, text));
     this.#past.hidden = true; // until it is loaded
-    this.#below.href = format({ view: "changes", filter: `${path}/` });
+    this.#below.href = format({ view: "changes", filter: path === "/" ? "" : `${path}/` });
     this.#past.replaceChildren(this.#undo.element, this.#below, this.#history.element);
   }
 
   async #load(signal) {
     const { path, rev } = this.#place;
-    const failed = this.#failed;
+    clearTimeout(this.#retry);
     try {
       const now = await read(path, { rev, local: true, signal });
       if (!now.entries) await this.#history.load(signal);
-      const { health, node } = await getJSON("cluster", {}, signal);
+      const { health } = await getJSON("cluster", {}, signal);
       const down = health === "down";
-      const may = this.user === "" ? { write: true } : await getJSON("access", { path, below: now.entries && 1 }, signal);
+      // Without a login, the browser asks for one at the first write.
+      const may = !login.user && !login.isReader ? { write: true } : await getJSON("access", { path, below: now.entries && 1 }, signal);
       const fixed = !may.write;
       const allFixed = now.entries !== undefined && fixed && !may.writeSome; // a directory in which the user may write nothing
-      const owned = !rev && !now.entries && (await this.#isOwned(path, signal));
       signal.throwIfAborted();
-      this.#failed = false;
-      if (failed) this.#say("");
+      this.#asOf = Date.now();
+      this.#tell("");
       if (down !== this.#down) this.#say(down ? "Nothing can be written now: this node has lost quorum." : "");
       this.#down = down;
       const isMissing = !rev && !now.rev && !now.entries && !this.#history.isKnown;
-      this.#show({ ...now, past: rev, down, fixed, allFixed, owned, node, deleted: isMissing && this.#hadFiles });
+      const later = rev && !now.rev && !now.entries ? this.#tree.find(path) : undefined; // it was created after that revision
+      const isLater = { isLaterFile: Boolean(later?.file), isLaterDir: Boolean(later?.entries) };
+      this.#show({ ...now, ...isLater, past: rev, down, fixed, allFixed, owned: !rev && this.#isOwned(now), deleted: isMissing && this.#hadFiles });
       if (isMissing && !this.#hadFiles) await this.#findDeletion(path, signal);
       return rev ? undefined : now.asOf;
     } catch (err) {
       signal.throwIfAborted();
-      this.#failed = true;
-      this.#say(explain(err));
+      this.#keepFocus(() => this.#fail(err));
+      if (isTransient(err)) this.#retry = setTimeout(() => this.#latest.soon(), RETRY);
     }
   }
 
+  // Says why a read has failed. An old state stays in sight without buttons, unless the user may no longer read it. An edit stays
+  // in any case.
+  #fail(err) {
+    const { path, rev } = this.#place;
+    const editor = rev ? undefined : this.#edits.open(path);
+    if (isRefusal(err) && !editor) this.#forget(rev);
+    if (isRefusal(err)) this.#past.hidden = true;
+    if (this.#now) this.#show({ ...this.#now, down: true }, false);
+    this.#tell(this.#now && !editor ? `${explain(err)} ${describeAge(this.#asOf)}` : explain(err));
+  }
+
+  #tell(problem) {
+    if (this.#problem.textContent !== problem) this.#problem.textContent = problem;
+    this.#element.classList.toggle("failed", problem !== "");
+  }
+
   // The first rows of a history can show that a deleted path was a file.
-  async #offerForOlderRows(path, signal) {
+  #offerForOlderRows() {
     const now = this.#now;
-    if (!now || !this.#history.isKnown) return;
-    const owned = await this.#isOwned(path, signal);
-    if (!signal.aborted && now === this.#now) this.#show({ ...now, owned, deleted: false });
+    if (now && this.#history.isKnown) this.#show({ ...now, owned: !now.past && this.#isOwned(now), deleted: false });
   }
 
   // Whether the file belongs to a session, or did until its deletion. Only that session decides about it.
-  async #isOwned(path, signal) {
-    const { newest } = this.#history;
-    if (!newest?.del) return sessionOf(this.#tree, path) !== "";
-    const { files } = await getJSON("walk", { glob: `/ctl/link${path}`, at: newest.rev - 1 }, signal).catch(() => ({ files: [] }));
-    return files[0]?.path === `/ctl/link${path}` && isName(files[0].text);
+  #isOwned(now) {
+    return Boolean(now.rev ? now.ofSession : !now.entries && this.#history.newest?.ofSession);
   }
 
   // This can need the journal, so the panel is drawn first.
@@ -174,29 +206,29 @@ export class FilePanel {
     if (found) this.#show({ ...this.#now, deleted: true });
   }
 
-  #show(now) {
+  #show(now, hasHistory = true) {
     const { path } = this.#place;
     const old = this.#now;
     this.#now = now;
-    const isDirectory = now.entries !== undefined || now.deleted;
+    const isDirectory = now.entries !== undefined || now.deleted || now.isLaterDir;
     this.#history.element.hidden = now.entries !== undefined; // a deleted path may have been a file
     this.#keepFocus(() => this.#history.mark(now, !now.fixed && !now.down && !now.owned));
     this.#below.hidden = !isDirectory;
-    const isWritableFile = (now.rev > 0 || this.#history.isKnown) && !now.fixed && !now.owned;
-    const isOffered = (isWritableFile || isDirectory) && !now.allFixed && !now.down && !OWN.test(path);
+    const isWritableFile = (now.rev > 0 || now.isLaterFile || this.#history.isKnown) && !now.fixed && !now.owned;
+    const isOffered = (isWritableFile || isDirectory) && !now.allFixed && !now.down && !OWN.test(path) && (path !== "/" || now.past > 0);
     this.#keepFocus(() => this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown));
-    this.#past.hidden = false;
+    if (hasHistory) this.#past.hidden = false;
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
-    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.owned !== now.owned || !old.entries !== !now.entries) this.#draw();
+    else if (!old || hasEditor || old.past !== now.past || old.rev !== now.rev || old.down !== now.down || old.fixed !== now.fixed || old.allFixed !== now.allFixed || old.owned !== now.owned || !old.entries !== !now.entries) this.#draw();
     else if (now.entries) this.#drawDir(path, now); // its buttons stay, with their focus
     else this.#drawFacts();
     this.#wanted = "";
   }
 
   #draw() {
-    this.#keepFocus(() => this.#fill());
+    if (this.#now) this.#keepFocus(() => this.#fill());
   }
 
   // Changes the panel. The focus stays in it, even if the change removes or hides the focused element.
@@ -230,7 +262,7 @@ export class FilePanel {
 
   // Keeps the form for a new file, so that a half-typed name survives a change of the entries.
   #drawDir(path, now) {
-    const hasForm = !now.past && !now.allFixed;
+    const hasForm = !now.past && !now.allFixed && !now.down;
     if (hasForm && this.#body.querySelector(".new-file")) this.#body.firstChild.replaceWith(entriesOf(now));
     else this.#body.replaceChildren(entriesOf(now), hasForm ? newFile(path, (file) => this.make(file)) : "");
   }
@@ -240,16 +272,17 @@ export class FilePanel {
   #offers(path, now) {
     const isFixed = now.past || now.down || now.fixed;
     const transfer = (verb) => button(verb, () => this.#transfer(verb, path));
-    const copy = now.past || now.down || OWN.test(path) ? [] : [transfer("Copy")];
-    const upload = uploadButton((file) => this.#upload(path, now.entries ? `${path}/${file.name.normalize("NFC")}` : path, file));
+    const copy = now.past || now.down || login.isReader || OWN.test(path) || path === "/" ? [] : [transfer("Copy")];
+    const upload = uploadButton((file) => this.#upload(path, now.entries ? `${path.replace(/\/$/, "")}/${file.name.normalize("NFC")}` : path, file));
     if (now.entries) {
       const save = button("Download", () => this.#downloadDir(path, now.past));
+      if (path === "/") return isFixed ? [save] : [upload, save];
       return isFixed || OWN.test(path) ? [...copy, save] : [transfer("Move"), ...copy, button("Delete", () => this.#deleteDir(path)), upload, save];
     }
     const save = now.rev ? [download(path, now.past)] : [];
     if (isFixed) return now.rev ? [...copy, ...save] : [];
     const offers = OWN.test(path) ? save : [upload, ...save];
-    if (now.rev) offers.unshift(...copy, button("Delete", () => this.#delete(path, now.rev)));
+    if (now.rev) offers.unshift(...copy, button("Delete", () => this.#delete(path, now)));
     if (now.rev && !now.owned && !OWN.test(path)) offers.unshift(transfer("Rename"));
     if (editable(now)) offers.unshift(button(now.rev ? "Edit" : "Create it", () => this.#edit()));
     if (this.#edits.has(path)) offers.unshift(button("Resume editing", () => this.#edit(true), "primary"));
@@ -279,22 +312,22 @@ export class FilePanel {
     this.#latest.now();
   }
 
-  async #delete(path, rev) {
+  async #delete(path, { rev, owned }) {
     const reason = new Reason();
     const details = ["Its history is kept."];
-    if (!(await confirmAction({ question: `Delete ${path}?`, details, action: "Delete the file", reason }))) return;
+    const warnings = owned ? ["A session owns this file, such as a lock or a service. Its program may still run, and an undo does not bring the file back."] : [];
+    if (!(await confirmAction({ question: `Delete ${path}?`, details, warnings, action: "Delete the file", reason }))) return;
     await this.#write(path, "The file was deleted. Its history is kept.", () => remove(path, rev, reason), reason);
   }
 
   async #deleteDir(path) {
-    const contents = contentsOf(this.#tree, path);
     const undo = this.#undo;
-    if (contents.count === 0) return this.#say("The page has not received these files yet.");
+    const plan = await this.#prepare(path, () => planDeletion(path));
     const reason = new Reason();
-    if (!(await confirmDeletion(contents, this.#now.node, reason))) return;
-    const act = async () => undo.deleted(await deleteDirectory(contents, reason));
+    if (!plan || !(await confirmDeletion(plan, reason))) return;
+    const act = async () => undo.deleted(await deleteDirectory(plan, reason));
     const changed = "The directory has changed since the question. Nothing was deleted.";
-    await this.#write(path, `Deleted ${plural(contents.count, "file")}.`, act, reason, changed);
+    await this.#write(path, `Deleted ${plural(plan.count, "file")}.`, act, reason, changed);
   }
 
   async #downloadDir(path, past) {
@@ -310,6 +343,7 @@ export class FilePanel {
     const transfer = isRepeat ? this.#failedTransfer : { verb, from: path, to: path, reason: new Reason() };
     const plan = await askForTransfer(transfer, Boolean(entries && fixed));
     if (!plan) return;
+    this.#say("Writing…");
     const { isDone, said } = await commitTransfer(transfer, plan);
     if (path !== this.#place.path) return;
     if (isDone) {
@@ -326,31 +360,42 @@ export class FilePanel {
     const reason = new Reason();
     const answer = await confirmUpload(target, file, reason);
     const act = () => write(target, answer.bytes, answer.rev, reason);
-    if (typeof answer === "string") await this.#write(path, answer, () => {});
+    if (typeof answer === "string") this.#report(path, answer);
     else await this.#write(path, `Uploaded ${file.name} to ${target}.`, act, reason);
   }
 
   async #restore(path, change) {
-    if (this.#isRestoring) return;
-    const shown = this.#now;
-    this.#isRestoring = true;
-    const then = await read(path, { rev: change.rev }).catch((err) => this.#write(path, explain(err), () => {}));
-    this.#isRestoring = false;
-    if (!then || path !== this.#place.path) return;
-    const details = [`The file gets the value of ${nameRevision(change)} again.`];
     const reason = new Reason();
-    const [question, preview] = [`Restore ${path}?`, compared(shown, then)];
-    if (!(await confirmAction({ question, details, preview, action: "Restore the file", reason }))) return;
-    const act = () => write(path, then.bytes, shown.rev, reason);
-    await this.#write(path, `The file has the value of ${nameRevision(change)} again.`, act, reason);
+    const transaction = await this.#prepare(path, () => confirmRestore(path, change, reason));
+    if (transaction) await this.#write(path, `The file has the value of ${nameRevision(change)} again.`, () => commit(transaction, reason), reason);
+  }
+
+  // Returns the result of a function that asks the node for a plan, or else says why there is none.
+  async #prepare(path, plan) {
+    if (this.#isPlanning) return null;
+    this.#isPlanning = true;
+    try {
+      const result = await plan();
+      return path === this.#place.path ? result : null;
+    } catch (err) {
+      this.#report(path, `${explainUndo(err)} Nothing was written.`);
+      return null;
+    } finally {
+      this.#isPlanning = false;
+    }
+  }
+
+  async #write(path, done, act, reason, changed) {
+    if (path === this.#place.path) this.#say("Writing…");
+    this.#report(path, reason.addRemark(await attempt(done, act, changed)));
   }
 
   // The panel can be at another path by now, because the browser's back button works during a question.
-  async #write(path, done, act, reason, changed) {
-    const said = await attempt(done, act, changed);
+  #report(path, text) {
     if (path !== this.#place.path) return;
-    this.#say(reason?.addRemark(said) ?? said);
-    this.#latest.now();
+    this.#say(text);
+    this.#notice.scrollIntoView({ block: "nearest" });
+    this.#latest.soon();
   }
 
   #say(text) {
@@ -367,8 +412,6 @@ export class FilePanel {
   }
 
   #close() {
-    const held = this.#element.contains(document.activeElement);
-    this.#route.go({ path: "/" });
-    if (held) this.#closed();
+    this.#closePanel(this.#element.contains(document.activeElement));
   }
 }

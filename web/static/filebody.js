@@ -59,10 +59,10 @@ export function entriesOf({ entries, more }) {
 }
 
 // A line about the content of a path, now or at a past revision.
-export function factsOf({ rev, past, bytes, entries, fixed, lifetime }) {
+export function factsOf({ rev, past, bytes, entries, fixed, lifetime, isLaterDir }) {
   if (entries) return "";
   if (rev) return `revision ${rev}, ${size(bytes.length)}${lifetime ? `, ${timeLeft(lifetime)}` : ""}${fixed ? ", read only" : ""}`;
-  if (past) return "There was no file here at that time.";
+  if (past) return isLaterDir ? "This directory did not exist at that time." : "There was no file here at that time.";
   return fixed ? "There is no file here, and you may not create it." : "There is no file here.";
 }
 

@@ -16,7 +16,7 @@ const MOST = 500; // new rows above which the list of a busy file starts again
 export class History {
   element = element("div");
   #path;
-  #on; // restore(change) and undo(change) ask first; undo is null for a file of the cluster itself. grown(signal): there are older rows
+  #on; // restore(change) and undo(change) ask first; undo is null for a file of the cluster itself. grown(): there are older rows
   #list = element("ol");
   #rows = []; // { element, action, told, change, older, isBelowGap }, the newest first
   #added = 0; // rows at the top since the list began
@@ -111,7 +111,7 @@ export class History {
         page = await changesOf(this.#path, { before: page.next ?? page.floor, limit: PAGE, journal: this.#isInJournal }, signal);
         signal.throwIfAborted();
         this.#append(page);
-        this.#on.grown(signal);
+        this.#on.grown();
       } while (hasOlder(page) && this.#rows.length < wanted);
       this.#tell(page);
     } catch (err) {

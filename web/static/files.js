@@ -1,7 +1,7 @@
 // Files in the node's store: reading one, and writing it by compare-and-set.
 
 import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
-import { lacksQuorum, NO_QUORUM } from "./failure.js";
+import { kindOf, lacksQuorum, LOGIN_REFUSED, NO_ANSWER, NO_QUORUM } from "./failure.js";
 import { localize } from "./moment.js";
 import { checkPath } from "./path.js";
 import { textOf } from "./text.js";
@@ -19,7 +19,7 @@ export function place(path) {
 
 /** @typedef {{rev: number, asOf: number, bytes?: Uint8Array, text?: string | null, entries?: object[]} & Record<string, unknown>} Content */
 
-// Reads a path: { rev, bytes, text, lifetime, time, by } for a file, where text is null if it is binary; { entries } for a directory,
+// Reads a path: { rev, bytes, text, lifetime, time, by, ofSession } for a file, where text is null if it is binary; { entries } for a directory,
 // with more if these are not all; { rev: 0 } if there is nothing. It reads what the cluster agreed on last. With
 // local it reads the state of this node, which the tree shows, and with rev that revision. The state that it
 // has read is at least of revision asOf, which is a further field of the result.
@@ -33,7 +33,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
   const { files: [first], rev: asOf } = path === "/" ? { files: [] } : await getJSON("walk", { glob: path, limit: 1, ...query }, signal);
   const file = first?.path === path ? first : undefined; // a directory gives its first file
   const lifetime = lifetimeOf(file);
-  const origin = { time: file?.time, by: file?.by };
+  const origin = { time: file?.time, by: file?.by, ofSession: file?.ofSession };
   if (file?.text !== undefined && !file.cut) return { rev: file.rev, text: file.text, bytes: new TextEncoder().encode(file.text), lifetime, asOf, ...origin };
   if (!first && path !== "/") return { rev: 0, asOf };
   const answer = await request("GET", place(path), { query, signal });
@@ -58,7 +58,7 @@ export async function checkEdit(path, bytes, signal) {
   try {
     return await (await request("POST", "check-edit", { query: { path }, body: bytes, signal })).json();
   } catch (err) {
-    if (signal.aborted || err.status === 401) throw err;
+    if (signal.aborted || err.status === 401 || err.reason === "PERMISSION_DENIED") throw err;
     // A proxy can refuse the check, and still take the write.
     if (err instanceof ApiError) return { warning: `the new text was not checked: ${err.message}` };
     await request("GET", "health", { signal }).catch((failure) => {
@@ -92,8 +92,8 @@ export function explainWrite(err, changed = "") {
 
 // An error as a sentence for the user.
 export function explain(err) {
-  if (!(err instanceof ApiError)) return "The node is unreachable.";
-  if (err.status === 401) return "This needs the cluster's secret as the password.";
+  if (kindOf(err) === "down") return NO_ANSWER;
+  if (err.status === 401) return err.hasPrompted ? "The node has not accepted your login for this. Try again, and log in with a secret that may write." : LOGIN_REFUSED;
   if (err.reason === "PERMISSION_DENIED") return "Your permissions do not allow this.";
   if (lacksQuorum(err)) return NO_QUORUM;
   switch (err.error) {

@@ -63,7 +63,7 @@ export class Line {
     const { changed, file, before } = this.node;
     if (!file) return;
     const at = changed || Date.parse(file.time);
-    set(this.#age, at ? since(now - at) : `>${since(now - before)}`);
+    set(this.#age, at ? since(now - at) : before ? `>${since(now - before)}` : "");
   }
 
   // Flashes the line. If it is flashing already, the flash starts again.

@@ -23,6 +23,14 @@ export function selectionOf(filter) {
   };
 }
 
+// The same for the view "Changes", where a filter that is no path or glob is a text for the node to search. Any change can match
+// that, by its author or its reason.
+export function searchOf(filter) {
+  const selection = selectionOf(filter);
+  const isText = selection.clients && /^[^/*?][^*?]*$/.test(filter);
+  return isText ? { ...selectionOf(""), text: filter.normalize("NFC") } : selection;
+}
+
 const NEAR = 20; // changes among which there usually is one with a time, as each node writes a pulse every second
 
 // When the tree got to a revision, or undefined if the node does not know. For a revision before the history, the latest pulse
@@ -44,16 +52,16 @@ export async function changeAt(rev, signal) {
 // clients, from this node's own store. The answer is { changes, next, floor }: changes below next, if it is set, were
 // not examined, and the log is kept from floor on. The node examines a limited number of changes for each request, so
 // the request is repeated until it finds one or the log ends. With journal it goes on in the node's journal, whose gaps are
-// in the field missing.
-export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false } = {}, signal) {
+// in the field missing. text is that of searchOf. The requests also end at the revision known, up to which the caller has the log.
+export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false, text = "", known = 0 } = {}, signal) {
   checkPath(glob.replace(/[*?]/g, "x"));
   const except = /[*?]/.test(glob) ? undefined : `${glob}/**`; // a path means the file, even if a directory has replaced it
   const missing = [];
   for (let rev; ; ) {
-    const page = await getJSON("changes", { glob, except, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);
+    const page = await getJSON("changes", { glob, except, text, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);
     rev ??= page.rev;
     missing.push(...(page.missing ?? []));
-    if (page.changes.length > 0 || !page.next) return { ...page, rev, missing };
+    if (page.changes.length > 0 || !page.next || page.next <= known + 1) return { ...page, rev, missing };
     before = page.next;
   }
 }

@@ -7,6 +7,7 @@ import { ClusterView } from "./cluster.js";
 import { Changes } from "./changes.js";
 import { FilePanel } from "./file.js";
 import { hideValuesBy } from "./hide-values.js";
+import { login, renewStreamLogin } from "./login.js";
 import { newFileButton } from "./newfile.js";
 import { Route } from "./route.js";
 import { ServicesView } from "./services.js";
@@ -20,20 +21,22 @@ const byId = (id) => document.getElementById(id);
 const route = new Route();
 const views = new Views();
 const tree = new TreeView(byId("tree"), route);
-const file = new FilePanel(byId("file"), route, tree.live, { closed: () => tree.focus(), open: openPanel });
+const file = new FilePanel(byId("file"), route, tree.live, { close: closePanel, open: openPanel });
 const services = new ServicesView(byId("services"), route, () => tree.live);
 const timeBar = new TimeBar(byId("time"), route);
 const wide = matchMedia("(min-width: 761px)"); // whether the file panel fits next to the tree
 
 // If the panel covers the tree, it opens for a directory only by this button, because the user could not unfold it otherwise.
-let wantsDirectory = false;
-const directoryButton = button("Actions for this directory", openPanel, "directory-actions");
+// The root has no row, so it always needs the button.
+let wantedDirectory = "";
+const directoryButton = button("", openPanel, "directory-actions");
 byId("tree").append(directoryButton);
-const isSelected = ({ view, path }) => view === "tree" && path !== "/";
-const hasPanel = (place) => isSelected(place) && (tree.isFile(place.path) || wide.matches || wantsDirectory);
+const hasPanel = ({ view, path }) => view === "tree" && (path === wantedDirectory || (path !== "/" && (tree.isFile(path) || wide.matches)));
+let selected = "/";
+let hasTree = false;
 
 // Each view, its element, and the places where it is in sight.
-views.add(directoryButton, { show() {}, hide() {}, changed() {} }, (place) => isSelected(place) && !hasPanel(place));
+views.add(directoryButton, { show() {}, hide() {}, changed() {} }, (place) => place.view === "tree" && !hasPanel(place));
 views.add(byId("tree"), tree, ({ view }) => view === "tree");
 views.add(byId("file"), file, hasPanel);
 views.add(byId("time"), timeBar, ({ view }) => view === "tree");
@@ -45,22 +48,33 @@ views.add(byId("changes"), new Changes(byId("changes"), route), ({ view }) => vi
 wide.addEventListener("change", () => views.again());
 
 function openPanel() {
-  wantsDirectory = true;
+  wantedDirectory = selected;
   views.again();
   file.focus();
 }
 
+function closePanel(hadFocus) {
+  wantedDirectory = "";
+  route.go({ path: "/" });
+  views.again();
+  if (hadFocus) tree.focus();
+}
+
 function showState(state) {
   const el = byId("state");
+  const isNews = ![state, "connecting"].includes(el.dataset.state) && state !== "paused";
   el.dataset.state = state;
   el.textContent = state;
   document.body.classList.toggle("stale", state !== "connected");
+  if (isNews) views.refresh();
 }
 
-function showNode({ name, id, addr, user = "", restricted = false, rev, since }) {
+function showNode({ name, id, addr, user = "", restricted = false, reader = false, rev, since }) {
   tree.begin(rev, since);
-  file.user = user;
-  services.isRestricted = restricted;
+  const isOther = login.user !== user || login.isReader !== reader;
+  Object.assign(login, { user, isRestricted: restricted, isReader: reader });
+  document.body.classList.toggle("reader", reader);
+  if (isOther) views.refresh();
   byId("cluster").textContent = name;
   const node = addr ? `${addr} (${id})` : id;
   byId("node").textContent = user ? `${addr || id} as ${user}` : node;
@@ -71,7 +85,8 @@ function showRevision(rev) {
   timeBar.setNewest(rev);
   byId("count").textContent = plural(tree.live.userFiles, "file");
   byId("rev").textContent = `rev ${rev}`;
-  byId("empty").hidden = tree.live.userFiles > 0;
+  byId("empty").hidden = tree.live.userFiles > 0 || login.isRestricted;
+  byId("forbidden").hidden = tree.live.userFiles > 0 || !login.isRestricted;
 }
 
 route.follow((place) => {
@@ -79,7 +94,9 @@ route.follow((place) => {
     if (tab.dataset.view === place.view) tab.setAttribute("aria-current", "page");
     else tab.removeAttribute("aria-current");
   }
-  wantsDirectory = false;
+  selected = place.path;
+  if (wantedDirectory !== selected || place.view !== "tree") wantedDirectory = "";
+  directoryButton.textContent = selected === "/" ? "Actions for the whole tree" : "Actions for this directory";
   views.show(place);
 });
 
@@ -89,11 +106,14 @@ hideValuesBy(byId("hide-values"));
 new Stream("events", {
   state: showState,
   hello: showNode,
+  mayRetry: renewStreamLogin,
   whole(files, rev) {
     const changed = tree.replace(files);
     showRevision(rev);
     views.again();
     views.changed(changed, rev);
+    if (hasTree) views.refresh();
+    hasTree = true;
   },
   changes(files, rev) {
     tree.apply(files);

@@ -3,14 +3,16 @@
 import { button } from "./button.js";
 import { explain } from "./files.js";
 import { element } from "./line.js";
-import { checkPath } from "./path.js";
+import { checkPath, resolvePath } from "./path.js";
+
+let forms = 0; // the number of forms so far, for their ids
 
 // A form for the name of a new file in a directory, or for a full path.
 export function newFile(dir, create) {
   const form = element("form", "new-file");
   const label = element("label", "", `New file in ${dir}`);
   const name = element("input", "field");
-  label.htmlFor = name.id = `new-file-in-${dir}`;
+  label.htmlFor = name.id = `new-file-${forms++}`;
   name.required = true;
   name.placeholder = "name, or /full/path";
   name.autocapitalize = "off";
@@ -22,8 +24,7 @@ export function newFile(dir, create) {
   name.addEventListener("input", () => problem.replaceChildren());
   form.addEventListener("submit", (e) => {
     e.preventDefault();
-    const typed = name.value.normalize("NFC");
-    const path = typed.startsWith("/") ? typed : `${dir === "/" ? "" : dir}/${typed}`;
+    const path = resolvePath(dir === "/" ? dir : `${dir}/`, name.value);
     try {
       checkPath(path);
       problem.textContent = path === "/" ? "The file needs a name." : "";

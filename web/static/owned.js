@@ -1,22 +1,11 @@
-// The instances of services, as the page shows them, and the links by which files belong to sessions: pure functions. A link is
-// a file below /ctl/link that names the session.
+// The instances of services, as the page shows them: pure functions.
 
 import { describeDrains } from "./drain-text.js";
 
-const LINKS = "/ctl/link";
 export const DRAINED = "/ctl/drained";
 
 // Whether a change of a file can change the answer of /v1/services.
 export const concernsInstances = ({ path }) => /^(\/ctl\/link)?(\/ctl\/(unhealthy|drained))?\/services\//.test(path);
-
-// Whether the text of a link can name a session. That of a TTL has a space.
-export const isName = (text = "") => /^[^\s/*?]+$/.test(text);
-
-// The name of the session to which a file is linked, or "".
-export function sessionOf(tree, path) {
-  const text = tree.find(LINKS + path)?.file?.text;
-  return isName(text) ? text : "";
-}
 
 // The states of /v1/services, the most urgent first.
 const STATES = ["unhealthy", "unusable", "draining", "drained", "healthy", "no-check"];

@@ -1,14 +1,11 @@
 // Data that a view keeps asking the node for, together with what is known about its freshness.
 
 import { request } from "./api.js";
-import { explainRead, kindOf } from "./failure.js";
+import { describeAge, explainRead, isRefusal, RETRY } from "./failure.js";
 import { Latest } from "./latest.js";
-import { format } from "./moment.js";
 
 const REST = 300; // ms between an answer and the next request, at least
-const RETRY = 2_000; // ms before the next request after an error
 const PATIENCE = 30_000; // ms that an answer may take
-const NO_PROMPT = { "Doozer-No-Prompt": "1" }; // else a refused login stalls the request, while the browser asks for another
 
 const CUT_OFF = "This node has lost quorum, or the other members find it sick. What it shows may be out of date.";
 
@@ -73,14 +70,14 @@ export class Reading {
     this.#settled = Number.POSITIVE_INFINITY;
     try {
       const patient = AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]);
-      const response = await request("GET", this.#route, { query: { ...this.#query(), local: 1 }, headers: NO_PROMPT, signal: patient });
+      const response = await request("GET", this.#route, { query: { ...this.#query(), local: 1 }, signal: patient });
       const answer = await response.json();
       signal.throwIfAborted();
       [this.answer, this.asOf, this.problem, this.isCutOff] = [answer, Date.now(), "", response.headers.has("Doozer-Sick")];
     } catch (err) {
       signal.throwIfAborted();
       [this.problem, this.isCutOff] = [explainRead(err, this.#what), false];
-      if (["login", "permission"].includes(kindOf(err))) this.answer = null;
+      if (isRefusal(err)) this.answer = null;
     }
     this.#settled = Date.now();
     this.#draw();
@@ -97,6 +94,6 @@ export class Reading {
 export function describeProblems(readings) {
   const sentences = new Set(readings.map(({ problem, isCutOff }) => (isCutOff ? CUT_OFF : problem)));
   const old = readings.filter(({ problem, answer }) => problem && answer).map(({ asOf }) => asOf);
-  if (old.length > 0) sentences.add(`The page shows the last state that it could read, at ${format(new Date(Math.max(...old)))}.`);
+  if (old.length > 0) sentences.add(describeAge(Math.max(...old)));
   return [...sentences].filter(Boolean).join(" ");
 }

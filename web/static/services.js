@@ -5,6 +5,7 @@ import { FilterField } from "./filterfield.js";
 import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
 import { element } from "./line.js";
 import { LOCK_COLUMNS, rowOfSession, rowsOfLock, SESSION_COLUMNS } from "./lock-rows.js";
+import { login } from "./login.js";
 import { format } from "./moment.js";
 import { concernsInstances, describeCounts, instanceOf, servicesOf } from "./owned.js";
 import { describeProblems, Reading } from "./reading.js";
@@ -17,7 +18,6 @@ const POLL = 5_000; // ms between two requests for the sessions if the stream is
 const LOOKS = { unhealthy: "bad", unusable: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
 
 export class ServicesView {
-  isRestricted = false; // whether the user has rules, and is no administrator
   #target;
   #notice = element("p", "notice"); // about the end of a session
   #outcome = element("p", "outcome"); // of a drain
@@ -137,15 +137,15 @@ export class ServicesView {
     write(this.#summary, length > 0 ? `${plural(services.length, "service")}, ${plural(length, "instance")}: ${describeCounts(answer.counts)}` : "");
     const say = problem ? null : (outcome) => this.#say(outcome);
     const groups = services.map((service) => rowsOfService(service, passes, say)).filter((rows) => rows.length > 0);
-    this.#services.isPartial = this.isRestricted;
+    this.#services.isPartial = login.isRestricted;
     this.#services.show(groups.flat(), groups.length, services.length);
-    this.#gone.show(answer.gone, passes, this.isRestricted);
+    this.#gone.show(answer.gone, passes, login.isRestricted);
   }
 
   #drawSessions() {
     const { answer, asOf, problem } = this.#sessionList;
     this.#drawProblems();
-    this.#locks.isPartial = this.#sessions.isPartial = this.isRestricted;
+    this.#locks.isPartial = this.#sessions.isPartial = login.isRestricted;
     if (!answer) {
       this.#locks.clear();
       this.#sessions.clear();

@@ -7,7 +7,7 @@ const HIDDEN = 10_000; // ms that a page may be hidden before it closes its conn
 
 export class Stream {
   #url;
-  #on; // state, hello, whole, changes: functions that receive the events
+  #on; // state, hello, whole, changes: functions that receive the events; mayRetry: is asked after a refusal
   #source = null;
   #last = ""; // id of the last revision that was shown
   #files = []; // files received since then
@@ -74,7 +74,13 @@ export class Stream {
 
   #again() {
     this.#close();
-    this.#retry = setTimeout(() => this.open(), RETRY);
+    const retry = setTimeout(async () => {
+      const mayRetry = await this.#on.mayRetry();
+      if (this.#retry !== retry) return;
+      if (mayRetry) this.open();
+      else this.#again();
+    }, RETRY);
+    this.#retry = retry;
   }
 
   #alive() {
@@ -88,6 +94,7 @@ export class Stream {
   #close() {
     clearTimeout(this.#watchdog);
     clearTimeout(this.#retry);
+    this.#retry = 0;
     this.#source?.close();
     this.#source = null;
   }

@@ -1,11 +1,13 @@
 // The time bar: it selects the revision that the tree shows, by default the newest.
 
+import { getJSON } from "./api.js";
 import { button } from "./button.js";
 import { explain } from "./files.js";
 import { element } from "./line.js";
 import { changesOf, selectionOf, timeOf } from "./log.js";
 import { format, withZone } from "./moment.js";
 import { revisionAt } from "./past.js";
+import { ageAt, positionOf, POSITIONS } from "./time-scale.js";
 
 const SPARE = 250; // ms between two places while the slider moves; browsers block a page that navigates faster for long
 
@@ -15,8 +17,12 @@ export class TimeBar {
   #place = { rev: 0, filter: "" };
   #now = 0; // the newest revision
   #floor = 0; // the oldest revision in the history of the node; its journal can have older ones
+  #begins = 0; // the earliest time of the history and the journal, in ms; 0 without times: then the slider has revisions
+  #skew = 0; // ms that the cluster's clock is ahead of the browser's
+  #shownTime = 0; // the time of the selected revision, in ms; 0 until it is known
   #seeking = ""; // the time whose revision is requested
   #moving = 0; // a timer, while the slider moves
+  #isDragged = false; // whether the user has chosen the slider's position, which then stays
   #stepping = false;
 
   #slider = element("input", "slider");
@@ -31,7 +37,7 @@ export class TimeBar {
     this.#route = route;
     this.#label.tabIndex = -1;
     this.#slider.type = "range";
-    this.#slider.setAttribute("aria-label", "Revision to look at");
+    this.#slider.setAttribute("aria-label", "Point in the past to look at");
     this.#field.type = "text";
     this.#field.inputMode = "numeric";
     this.#field.setAttribute("aria-label", "Number of the revision");
@@ -59,6 +65,7 @@ export class TimeBar {
   show(place) {
     const isOther = place.rev !== this.#place.rev;
     this.#place = place;
+    if (!place.rev) this.#isDragged = false;
     const past = place.rev > 0;
     const focused = document.activeElement;
     this.#element.classList.toggle("past", past);
@@ -68,6 +75,7 @@ export class TimeBar {
     if (this.#element.contains(focused) && !focused.offsetParent) this.#label.focus();
     this.#draw();
     if (!isOther) return; // the user may be typing a time
+    this.#shownTime = 0;
     this.#problem.textContent = "";
     this.#date();
   }
@@ -83,20 +91,25 @@ export class TimeBar {
     } catch {
       // Other parts of the page show that the node does not answer.
     }
+    if (rev > 0 && rev === this.#place.rev) {
+      this.#shownTime = time ? Date.parse(time) : rev < this.#floor ? this.#begins : 0;
+      if (!this.#isDragged) this.#draw();
+    }
     const isOutdated = rev !== this.#place.rev || this.#seeking || this.#time.value !== shown;
     if (!isOutdated) this.#time.value = time ? format(new Date(time)) : "";
   }
 
   // Goes to the revision that the tree had at a time, or shows why that is not possible.
-  async #seek(text) {
+  async #seek(text, isDragged = false) {
+    this.#isDragged = isDragged;
     this.#seeking = text.trim();
     this.#problem.textContent = "";
+    this.#time.ariaBusy = this.#seeking !== ""; // if only the journal goes back so far, this can take seconds
     if (!this.#seeking) return this.#date();
-    this.#time.ariaBusy = true; // if only the journal goes back so far, this can take seconds
     try {
-      const rev = await revisionAt(withZone(this.#seeking));
+      const rev = await revisionAt(isDragged ? text : withZone(this.#seeking));
       if (!this.#endSearch(text)) return;
-      this.#go(rev);
+      this.#go(rev, isDragged);
       this.#date();
     } catch (err) {
       if (!this.#endSearch(text)) return;
@@ -118,6 +131,10 @@ export class TimeBar {
 
   changed() {}
 
+  refresh() {
+    this.#reach();
+  }
+
   // Takes the newest revision, also while the bar is out of sight.
   setNewest(rev) {
     this.#now = rev;
@@ -126,35 +143,55 @@ export class TimeBar {
 
   #draw() {
     const at = this.#place.rev || this.#now;
-    this.#slider.min = Math.min(this.#floor, at);
-    this.#slider.max = Math.max(this.#now, at);
-    this.#slider.value = at;
+    this.#slider.min = this.#begins ? 0 : Math.min(this.#floor, at);
+    this.#slider.max = this.#begins ? POSITIONS : Math.max(this.#now, at);
+    this.#slider.ariaValueText = this.#place.rev ? `revision ${at}` : "now";
+    if (!this.#begins) this.#slider.value = at;
+    else if (!this.#place.rev && !this.#seeking) this.#slider.value = POSITIONS;
+    else if (this.#shownTime && !this.#isDragged) this.#slider.value = positionOf(this.#ageOf(this.#shownTime), this.#ageOf(this.#begins));
     if (document.activeElement !== this.#field || this.#place.rev) this.#field.value = at;
   }
 
-  // Finds out how far back the history reaches.
+  #ageOf(time) {
+    return Math.max(1, Date.now() + this.#skew - time);
+  }
+
+  // The time at the slider's position.
+  get #draggedTime() {
+    const age = ageAt(this.#slider.valueAsNumber, this.#ageOf(this.#begins));
+    return new Date(Math.max(this.#begins + 1, Date.now() + this.#skew - age)); // #begins is rounded down
+  }
+
+  // Finds out how far back the history and the journal reach.
   async #reach() {
     try {
-      this.#floor = (await changesOf("/**")).floor;
-      this.#draw();
+      const [{ floor }, { begins, node }] = await Promise.all([getJSON("changes", { limit: 1, skip: "0", local: 1 }), getJSON("cluster", {})]);
+      this.#floor = floor;
+      this.#begins = Date.parse(begins) || 0;
+      this.#skew = Date.parse(node.time) > 0 ? Date.parse(node.time) - Date.now() : 0;
+      if (!this.#moving) this.#draw();
     } catch {
       // The slider keeps its range. Other parts of the page show that the node does not answer.
     }
   }
 
   #move() {
-    this.#field.value = this.#slider.value;
+    if (this.#begins) this.#time.value = format(this.#draggedTime);
+    else this.#field.value = this.#slider.value;
     this.#moving ||= setTimeout(() => this.#arrive(), SPARE);
   }
 
   #arrive() {
     clearTimeout(this.#moving);
     this.#moving = 0;
-    this.#go(this.#slider.valueAsNumber);
+    if (!this.#begins) this.#go(this.#slider.valueAsNumber);
+    else if (this.#slider.valueAsNumber < POSITIONS) this.#seek(this.#draggedTime.toISOString(), true);
+    else this.#seek("").then(() => this.#go(0));
   }
 
   // Goes to a revision. The newest one and all above it mean now.
-  #go(rev) {
+  #go(rev, isDragged = false) {
+    this.#isDragged = isDragged;
     this.#route.go({ rev: rev < (this.#now || Infinity) ? rev : 0 }, this.#place.rev > 0 && rev > 0);
     this.#draw();
   }

@@ -1,11 +1,11 @@
 // Copying or moving a file or a directory. The node plans that as "doozer cp" and "doozer mv" do.
 
-import { getJSON } from "./api.js";
+import { getJSON, request } from "./api.js";
 import { button } from "./button.js";
-import { openDialog } from "./confirm.js";
+import { openDialog, warningsOf } from "./confirm.js";
 import { explain, explainWrite, read } from "./files.js";
 import { element } from "./line.js";
-import { checkPath } from "./path.js";
+import { checkPath, resolvePath } from "./path.js";
 import { difference } from "./shown.js";
 import { commit, some, statesOf, willExpire } from "./undo.js";
 import { plural } from "./value.js";
@@ -37,12 +37,13 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   const field = Object.assign(element("input", "field"), { value: to, required: true, ...plain });
   const label = element("label", "", "New path");
   const preview = Object.assign(element("div", "preview"), { role: "status" });
+  const warnings = element("div", "warnings");
   const buttons = element("p", "buttons");
   const form = element("form");
   const cancel = button("Cancel", () => dialog.close());
   label.append(field);
   form.append(label); // as its only field, the path submits it on Enter
-  const dialog = openDialog(`${verb} ${from}`, [form, preview, reason.element, buttons]);
+  const dialog = openDialog(`${verb} ${from}`, [form, preview, reason.element, warnings, buttons]);
   dialog.classList.add("panel");
   const dir = from.slice(0, from.lastIndexOf("/") + 1);
   field.setSelectionRange(to.lastIndexOf("/") + 1, to.length);
@@ -55,24 +56,26 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   function dropPlan() {
     planning.abort();
     preview.replaceChildren();
+    warnings.replaceChildren();
     buttons.replaceChildren(cancel, button("Preview", () => form.requestSubmit(), "primary"));
   }
 
   /**
    * @param {AbortSignal} signal
-   * @param {boolean} expose whether the user accepts that others can then read files which their rules deny
+   * @param {string} exposure the warning that others can then read files which their rules deny, if the user accepts that
    */
-  async function showPlan(signal, expose) {
-    const typed = field.value.trim().normalize("NFC");
-    const target = typed.startsWith("/") ? typed : dir + typed;
+  async function showPlan(signal, exposure) {
+    const target = resolvePath(dir, field.value.trim());
     checkPath(target.replace(/([^/])\/$/, "$1")); // a final slash means "into this directory"
+    const query = { from, to: target, move: Number(verb !== "Copy"), expose: Number(exposure !== "") };
     /** @type {Plan} */
-    const plan = await getJSON("transfer-plan", { from, to: target, move: Number(verb !== "Copy"), expose: Number(expose) }, signal);
+    const plan = await (await request("GET", "transfer-plan", { query, signal, mayPrompt: true })).json(); // it needs a login that writes
     const writes = plan.files.flatMap((steps) => steps.find(({ op }) => op === "set") ?? []);
     const replaced = writes.filter(({ rev }) => rev > 0);
     const list = await listWrites(plan, [...replaced, ...writes.filter(({ rev }) => !rev)], signal);
     signal.throwIfAborted();
-    preview.replaceChildren(...notesOf(plan, isPartial).map((note) => element("p", "", note)), list);
+    preview.replaceChildren(element("p", "", plan.files.length > 0 ? "One transaction writes:" : "There is nothing to write."), list);
+    warnings.replaceChildren(...warningsOf([exposure, ...notesOf(plan, isPartial)].filter(Boolean)));
     if (plan.files.length === 0) return;
 
     const agree = () => {
@@ -87,27 +90,27 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   /** @param {any} err why the node has made no plan */
   function showRefusal(err) {
     const exposes = err.error === "REV_MISMATCH";
-    const text = exposes ? `This would expose a forbidden file: ${err.detail}. Deny the new path first.` : explain(err);
-    preview.replaceChildren(element("p", "notice", text));
+    const exposure = `This would expose a forbidden file: ${err.detail}.`;
+    preview.replaceChildren(element("p", "notice", exposes ? `${exposure} Deny the new path first.` : explain(err)));
     if (!exposes) return;
-    const accept = () => askForPlan(true);
+    const accept = () => askForPlan(exposure);
     buttons.replaceChildren(cancel, button("Expose the files, and preview", accept, "danger"));
   }
 
-  /** @param {boolean} expose */
-  function askForPlan(expose) {
+  /** @param {string} exposure */
+  function askForPlan(exposure) {
     field.focus();
     dropPlan();
     planning = new AbortController();
     const { signal } = planning;
-    showPlan(signal, expose).catch((err) => signal.aborted || showRefusal(err));
+    showPlan(signal, exposure).catch((err) => signal.aborted || showRefusal(err));
   }
 
   dropPlan();
   field.addEventListener("input", dropPlan);
   form.addEventListener("submit", (/** @type {Event} */ e) => {
     e.preventDefault();
-    askForPlan(false);
+    askForPlan("");
   });
   return new Promise((resolve) => {
     dialog.addEventListener("close", () => {
@@ -178,13 +181,12 @@ async function nameLeftBehind(from, planned, moved) {
  * @param {boolean} isPartial
  * @returns {string[]}
  */
-function notesOf({ files, sessions, expiring, mayHide }, isPartial) {
+function notesOf({ sessions, expiring, mayHide }, isPartial) {
   return [
     willExpire({ expiring }),
     sessions.count > 0 ? `Files of sessions are left out: ${some(sessions)}.` : "",
     (mayHide ?? isPartial) ? "Files that you may not read are left out, if there are any." : "",
-    files.length > 0 ? "One transaction writes:" : "There is nothing to write.",
-  ].filter(Boolean);
+  ];
 }
 
 /**

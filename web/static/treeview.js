@@ -1,5 +1,6 @@
 // The view of the tree: the current files from the stream, or the files at a past revision.
 
+import { isTransient, RETRY } from "./failure.js";
 import { explain } from "./files.js";
 import { caselessTestOf, valueTextOf } from "./filter.js";
 import { FilterField } from "./filterfield.js";
@@ -27,6 +28,7 @@ export class TreeView {
   #place = { path: "/", rev: 0, filter: "" };
   #travel = new AbortController(); // aborts the request for a past revision
   #problem = ""; // why a past revision cannot be shown
+  #isReading = false; // whether the tree that is shown is not yet that of the selected revision
   #search = new ValueSearch(() => this.#found());
   #isHidden = false; // then there is no search
 
@@ -107,6 +109,12 @@ export class TreeView {
     this.#search.changed(files); // apply has shown them
   }
 
+  refresh() {
+    const { rev, filter } = this.#place;
+    if (rev > 0) this.#go(rev, this.#problem);
+    if (this.#search.problem) this.#search.begin(valueTextOf(filter), rev);
+  }
+
   // Shows the result of a search. A match whose file has changed during the search causes another one.
   #found() {
     this.#tree.rows.filterAgain();
@@ -129,22 +137,27 @@ export class TreeView {
     if (flash && tree === this.#tree) this.#list.flash(changed.filter((node) => isClientsFile(node.path) || tree.rows.of(node) >= 0));
   }
 
-  // Goes to a revision; 0 is now.
-  async #go(rev) {
+  // Goes to a revision; 0 is now. problem is that of the previous attempt.
+  async #go(rev, problem = "") {
     this.#travel.abort();
     this.#travel = new AbortController();
     const { signal } = this.#travel;
-    this.#problem = "";
+    this.#problem = problem;
+    this.#isReading = rev > 0; // from the journal of the node this can take seconds
     if (rev === 0) return this.#turnTo(this.live);
     if (this.#tree === this.live) this.#turnTo(new Tree(this.#opened));
-    this.#field.note("Reading…", false); // from the journal of the node this can take seconds
-    let files = [];
+    this.#draw();
+    let files;
     try {
       files = await filesAt(rev, signal);
     } catch (err) {
-      if (!signal.aborted) this.#problem = explain(err);
+      if (signal.aborted) return;
+      [this.#problem, this.#isReading] = [explain(err), false];
+      if (isTransient(err)) setTimeout(() => signal.aborted || this.#go(rev, this.#problem), RETRY);
+      return this.#turnTo(new Tree(this.#opened));
     }
     if (signal.aborted) return;
+    [this.#problem, this.#isReading] = ["", false];
     const first = this.#tree.size === 0;
     this.#change(this.#tree, this.#tree.changesTo(files), () => 0, !first);
     if (!first) return;
@@ -180,7 +193,8 @@ export class TreeView {
     this.#list.selected = this.#tree.find(this.#place.path);
     this.#list.matches = this.#search.matches;
     this.#list.update();
-    this.#field.note(this.#problem || this.#hits(), Boolean(this.#problem || this.#search.problem));
+    this.#scroller.ariaBusy = this.#isReading;
+    this.#field.note(this.#problem || (this.#isReading ? "Reading…" : this.#hits()), Boolean(this.#problem || this.#search.problem));
   }
 
   // Keeps the cursor on its node, or on a new node at the same path, or else on the same row.

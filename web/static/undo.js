@@ -1,13 +1,15 @@
-// Bringing files back to what they were, without the document. The node plans that as "doozer undo" does, and the page
+// Bringing files back to what they were. The node plans that as "doozer undo" does, and the page
 // sends the transactions as ordinary writes.
 
 import { ApiError, getJSON } from "./api.js";
 import { explain, read } from "./files.js";
+import { element } from "./line.js";
 import { Reason } from "./reason.js";
+import { difference } from "./shown.js";
 import { textOf } from "./text.js";
 
 // Refusal is an error whose message is a sentence for the user.
-class Refusal extends Error {}
+export class Refusal extends Error {}
 
 export const explainUndo = (err) => (err instanceof Refusal ? err.message : explain(err));
 
@@ -60,6 +62,14 @@ export async function statesOf(plan, { op, path, rev, base64 }, signal) {
   const is = rev ? await read(path, { rev: plan.rev, signal }) : undefined;
   const was = op === "set" ? { text: textOf(Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0))) } : undefined;
   return { path, is, was };
+}
+
+// The difference between the two states of statesOf, as an element.
+export function compareStates({ is, was }) {
+  if (is?.text && is.text === was?.text) return element("p", "quiet", "the same value, with its earlier TTL");
+  if (is?.text === null || was?.text === null) return element("p", "quiet", "a binary value");
+  if (!(is?.text || was?.text)) return element("p", "quiet", is ? "an empty file, which is deleted" : "an empty file");
+  return difference(is?.text ?? "", was?.text ?? "");
 }
 
 // Writes the files of one transaction, all or none, and returns its revision.

@@ -1,12 +1,13 @@
 // The undo of the file panel, and of a command in the view "Changes". It shows the difference first, and asks.
 
 import { button } from "./button.js";
+import { confirmAction } from "./confirm.js";
+import { attempt } from "./files.js";
 import { element } from "./line.js";
 import { changeAt, timeOf } from "./log.js";
 import { Reason } from "./reason.js";
-import { difference } from "./shown.js";
 import {
-  changedSince, commit, commitParts, explainUndo, planUndo, refusedMove, some, statesOf, willExpire,
+  changedSince, commit, commitParts, compareStates, explainUndo, planUndo, refusedMove, some, statesOf, willExpire,
 } from "./undo.js";
 import { nameRevision } from "./value.js";
 
@@ -16,17 +17,18 @@ const MAY_HIDE = "Files that you may not read are left out, if there are any.";
 export class Undo {
   element = element("div", "undo");
   #path;
-  #write; // (done, act, reason): performs a write, and shows the sentence done if it succeeds
+  #say; // (text): shows the progress and the outcome of the writes
   #past = 0; // the revision that the page shows; 0: now
   #deletion = 0; // the revision at which the user has deleted the directory, until that is undone
   #reason = new Reason(); // it stays until its undo is written
+  #isBusy = false; // whether it asks or writes
   #planning = new AbortController();
   #button = button("", () => this.#plan(this.#goal()));
-  #answer = element("div"); // the difference with the question, or why there is none
+  #answer = element("div"); // why there is no question
 
-  constructor(path, write) {
+  constructor(path, say) {
     this.#path = path;
-    this.#write = write;
+    this.#say = say;
     this.#answer.tabIndex = -1;
     this.#button.title = "shows the difference first, and asks";
     const head = element("div", "head");
@@ -70,7 +72,6 @@ export class Undo {
   #clear() {
     this.#planning.abort();
     this.#answer.replaceChildren();
-    this.#button.disabled = false;
   }
 
   #end() {
@@ -79,21 +80,22 @@ export class Undo {
   }
 
   async #plan(goal) {
+    if (this.#isBusy) return;
     this.#clear();
     this.#planning = new AbortController();
     const { signal } = this.#planning;
-    this.#button.disabled = true;
+    this.#answer.replaceChildren(element("p", "quiet", "Preparing the undo…"));
     try {
       const plan = await planUndo(goal, signal);
       const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
       plan.goalName = await nameGoal(plan, signal);
-      if (!signal.aborted) this.#ask(plan, first);
+      if (signal.aborted) return;
+      if (plan.writes.length > 0) return void this.#ask(plan, first);
+      this.#answer.replaceChildren(...["The files are as they were. There is nothing to write.", ...notesOf(plan), ...warningsOf(plan)].map(paragraph));
     } catch (err) {
       if (!signal.aborted) await this.#refuse(err, signal);
     }
-    if (signal.aborted) return;
-    this.#button.disabled = false;
-    this.#answer.focus();
+    if (!signal.aborted) this.#answer.focus();
   }
 
   // Says why there is no plan. The files of a move can go back to where they came from.
@@ -113,26 +115,24 @@ export class Undo {
   }
 
   // first has the states of the files whose differences are shown.
-  #ask(plan, first) {
-    const { writes, transactions } = plan;
-    const notes = notesOf(plan).map((note) => element("p", "", note));
-    if (writes.length === 0) {
-      this.#answer.replaceChildren(element("p", "", "The files are as they were. There is nothing to write."), ...notes);
-      return;
-    }
-    const write = () => {
-      const reason = this.#reason;
-      if (!reason.checkLength()) return;
-      this.#end();
-      if (transactions.length > 1) this.#writeParts(plan, reason);
-      else this.#write(outcome(plan, []), () => commit(transactions[0], reason).then(() => this.#finish()), reason);
-    };
-    const buttons = element("p", "buttons");
-    buttons.append(button(question(writes), write, "danger"), button("Cancel", () => this.#end()));
+  async #ask(plan, first) {
+    const { writes, transactions, change, goalName, path } = plan;
+    const reason = this.#reason;
     const isOnlyThisFile = writes.length === 1 && writes[0].path === this.#path;
-    const shown = first.flatMap((change) => [isOnlyThisFile ? "" : element("h3", "path", change.path), compared(change)]);
-    const more = writes.length > MOST ? element("p", "quiet", `And ${writes.length - MOST} more.`) : "";
-    this.#answer.replaceChildren(...notes, this.#reason.element, buttons, ...shown, more);
+    const preview = element("div");
+    preview.append(...notesOf(plan).map(paragraph));
+    preview.append(...first.flatMap((states) => [isOnlyThisFile ? "" : element("h3", "path", states.path), compareStates(states)]));
+    if (writes.length > MOST) preview.append(element("p", "quiet", `And ${writes.length - MOST} more.`));
+    const question = change ? `Undo the change of ${goalName}?` : `Return ${path} to ${plan.to ? goalName : "its state before its first change"}?`;
+
+    this.#answer.replaceChildren();
+    this.#isBusy = true;
+    if (await confirmAction({ question, details: [], preview, warnings: warningsOf(plan), action: nameAction(writes), reason })) {
+      this.#say("Writing…");
+      const write = () => commit(transactions[0], reason).then(() => this.#finish());
+      this.#say(reason.addRemark(await (transactions.length > 1 ? this.#writeParts(plan, reason) : attempt(outcome(plan, []), write))));
+    }
+    this.#isBusy = false;
   }
 
   // Forgets what belongs to an undo that is written.
@@ -141,27 +141,21 @@ export class Undo {
     this.#reason = new Reason();
   }
 
-  // Writes several transactions, and shows how far they have come.
+  // Writes several transactions, and shows how far they have come. Returns the sentences about the outcome.
   async #writeParts(plan, reason) {
-    const progress = element("p");
-    progress.setAttribute("role", "status");
-    this.#answer.replaceChildren(progress);
-    this.#answer.focus();
-    this.#button.disabled = true;
-    let said;
     let written = 0;
     try {
-      const count = (n) => (progress.textContent = `${(written = n)} of ${files(plan.writes.length)}`);
+      const count = (n) => this.#say(`Writing… ${(written = n)} of ${files(plan.writes.length)}`);
       const changed = await commitParts(plan.transactions, reason, count);
-      said = outcome(plan, changed);
       this.#finish();
+      return outcome(plan, changed);
     } catch (err) {
-      said = `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
+      return `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
     }
-    this.#clear();
-    this.#write(said, () => {}, reason);
   }
 }
+
+const paragraph = (text) => element("p", "", text);
 
 const files = (n) => `${n} ${n === 1 ? "file" : "files"}`;
 
@@ -173,13 +167,19 @@ async function nameGoal({ to = 0, change }, signal) {
 
 const toContinue = ({ to, change, goalName }) => (change ? `To continue, undo the change of ${goalName} again.` : `To continue, go to revision ${to}, and undo all later changes.`);
 
-// What the user has to know before the answer.
+// The details that precede the differences.
 function notesOf(plan) {
+  const { transactions, changed } = plan;
+  return [changed?.count > 1 && changedSince(changed), transactions.length > 1 && `Closing the page interrupts the undo. ${toContinue(plan)}`].filter(Boolean);
+}
+
+// What the user has to know before the answer.
+function warningsOf(plan) {
   const { transactions, sessions, blocked, readOnly, changed, remarks = [] } = plan;
   return [
-    changed && changedSince(changed),
+    changed && changedSince({ ...changed, paths: changed.paths.slice(0, 1) }),
     willExpire(plan),
-    transactions.length > 1 && `This is not one transaction, but ${transactions.length}: clients see the states in between, and files that change meanwhile stay as they are. Closing the page interrupts it. ${toContinue(plan)}`,
+    transactions.length > 1 && `This is not one transaction, but ${transactions.length}: clients see the states in between, and files that change meanwhile stay as they are.`,
     ...remarks.map((remark) => `Note: ${remark}`),
     sessions.count > 0 && `Files of sessions are left alone: ${some(sessions)}.`,
     blocked.count > 0 && `Left out, because a file of a session is in the way: ${some(blocked)}.`,
@@ -205,15 +205,8 @@ function visibleOutcome({ path, to, change, goalName, blocked, readOnly, changed
 }
 
 // What the transaction does, as in "Write 2 files, and delete 1".
-function question(writes) {
+function nameAction(writes) {
   const deleted = writes.filter(({ op }) => op === "del").length;
   if (deleted === writes.length) return `Delete ${files(deleted)}`;
   return `Write ${files(writes.length - deleted)}${deleted ? `, and delete ${deleted}` : ""}`;
-}
-
-function compared({ is, was }) {
-  if (is?.text && is.text === was?.text) return element("p", "quiet", "the same value, with its earlier TTL");
-  if (is?.text === null || was?.text === null) return element("p", "quiet", "a binary value");
-  if (!(is?.text || was?.text)) return element("p", "quiet", is ? "an empty file, which is deleted" : "an empty file");
-  return difference(is?.text ?? "", was?.text ?? "");
 }

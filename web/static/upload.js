@@ -44,11 +44,11 @@ export async function confirmUpload(path, file, reason) {
     const now = await read(path);
     if (now.entries) return `${path} is a directory. Nothing was written.`;
     const { warning, notice } = await checkEdit(path, bytes, new AbortController().signal);
-    const remarks = [warning, notice].filter(Boolean).map(sentence);
     const isShort = bytes.length + (now.bytes?.length ?? 0) <= MOST_SHOWN;
     const agrees = await confirmAction({
       question: `${now.rev ? "Replace" : "Create"} ${path}?`,
-      details: [`Its new value is ${file.name} (${size(bytes.length)}).`, ...remarks],
+      details: [`Its new value is ${file.name} (${size(bytes.length)}).`, ...(notice ? [sentence(notice)] : [])],
+      warnings: warning ? [sentence(warning)] : [],
       preview: isShort ? compared(now, { rev: -1, text: textOf(bytes) }) : element("p", "quiet", "The difference is too long to show."),
       action: warning ? "Upload anyway" : "Upload the file",
       reason,

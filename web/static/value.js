@@ -60,7 +60,7 @@ export function originOf({ time, by }) {
 }
 
 // A revision for people, as in "2026-10-01 14:00:03 by ann (revision 41)", as far as its origin is known.
-export function nameRevision({ rev, time, by }) {
+export function nameRevision({ rev, time = "", by = "" }) {
   return time ? `${originOf({ time, by }).join(" ")} (revision ${rev})` : `revision ${rev}`;
 }
 

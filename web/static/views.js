@@ -4,6 +4,7 @@
 // while it is in sight. hide() is called when it goes out of sight. changed(files, rev) is called while it is in
 // sight, at most 20 times a second, with the files that were changed or deleted since the last call, in the form of
 // the stream. A deletion has the revision rev there, which can be later than its own. With the first tree, files has all files.
+// A view can also have refresh(), which is called when the stream is lost or back, and when the permissions may have changed.
 
 export class Views {
   #all = []; // { view, element, wanted, shown }
@@ -29,6 +30,12 @@ export class Views {
   // Chooses the views for the current place again, because more is known now.
   again() {
     this.show(this.#place);
+  }
+
+  refresh() {
+    for (const { view, shown } of this.#all) {
+      if (shown) view.refresh?.();
+    }
   }
 
   changed(changes, rev) {

@@ -14,7 +14,8 @@ import (
 // clients give to their places in a queue.
 type Lock struct {
 	Path string
-	// Queue has the places in their order. It is not empty, and its last place belongs to a session.
+	// Queue has the places in their order. It is not empty, and its last place belongs to a session,
+	// or did until that session was revoked.
 	Queue []Place
 	// Limit is the number of holders that the first place allows.
 	Limit int
@@ -45,6 +46,12 @@ type Place struct {
 	Value     []byte // that value
 }
 
+// isStray reports whether a file is in the lock's directory by mistake. The place of a revoked session is not: it
+// keeps the lock from the next contender until it expires.
+func (p *Place) isStray() bool {
+	return p.Role == Obstacle && !(p.Expires && ctl.LockByName(p.Path) != "")
+}
+
 // Count returns the number of places that have a role.
 func (l *Lock) Count(role Role) (n int) {
 	for i := range l.Queue {
@@ -67,7 +74,7 @@ func (s *Set) Locks(isWanted func(dir string) bool) (locks []Lock, _ error) {
 		}
 
 		slices.SortStableFunc(queue, func(a, b Place) int { return cmp.Compare(a.Token, b.Token) })
-		for len(queue) > 0 && queue[len(queue)-1].Role == Obstacle { // such a file blocks no waiter
+		for len(queue) > 0 && queue[len(queue)-1].isStray() { // such a file blocks no waiter
 			queue = queue[:len(queue)-1]
 		}
 		if len(queue) > 0 {

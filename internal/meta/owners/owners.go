@@ -34,7 +34,7 @@ type Set struct {
 	sessions map[string]*Session // by name; nil: there is no such session
 	ownerOf  map[string]*Session // by the path of a file
 	hasTTL   map[string]bool     // the paths of the files that have a TTL instead of a session
-	lockDirs []string            // the directories in which a session has a place, in the order of a walk
+	lockDirs []string            // the directories that have a place of a session, even a revoked one, in the order of a walk
 }
 
 // Read reads the sessions, and the entries in ctl.Links that assign files to them. If the user may not list
@@ -63,14 +63,15 @@ func Read(tree Tree) (*Set, error) {
 		if err != nil {
 			return nil, err
 		}
-		if owner == nil {
-			if ctl.SessionOfLink(l.text) == "" {
-				s.hasTTL[l.file] = true
-			}
-			continue
+		var dir string
+		if owner != nil {
+			s.ownerOf[l.file], owner.Files = owner, append(owner.Files, l.file)
+			dir = ctl.LockOf(l.file, owner.Name)
+		} else if ctl.SessionOfLink(l.text) == "" {
+			s.hasTTL[l.file] = true
+			dir = ctl.LockByName(l.file) // the place of a revoked session has a TTL
 		}
-		s.ownerOf[l.file], owner.Files = owner, append(owner.Files, l.file)
-		if dir := ctl.LockOf(l.file, owner.Name); dir != "" && !isLock[dir] {
+		if dir != "" && !isLock[dir] {
 			isLock[dir], s.lockDirs = true, append(s.lockDirs, dir)
 		}
 	}

@@ -259,7 +259,8 @@ var LocksVerb = subcmd.Verb{
 - A semaphore has a row for each holder, which ends as in "(2 of 3)".
 - A directory stands for all locks below it.
 - A file without a session that blocks waiters has a row too. Delete that file,
-  unless it expires: its holder may still be stopping.
+  unless it expires: its holder may still be stopping. The file of an ended
+  session has a row until it expires, even without waiters.
 - To break a lock, end the holder's session: "doozer rm /ctl/sess/<session>".
   See "doozer help doc/sessions.md#end-a-session".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
-	"github.com/ha/doozer/store"
+	"github.com/ha/doozer/internal/undo"
 )
 
 // sizingTime limits the time that warnIfFinal spends on estimating the size of a deletion.
@@ -13,8 +13,7 @@ const sizingTime = 5 * time.Second
 
 // warnIfFinal warns if the deletion of dir cannot be undone, because it exceeds the in-memory history of
 // a node without a journal. count is the number of files in dir. If the estimate fails, there is no
-// warning, because that failure must not prevent the deletion. The web UI has the same estimate in
-// directory.js.
+// warning, because that failure must not prevent the deletion.
 func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count int) (isFinal bool) {
 	limit := sizingTime
 	if end, ok := ctx.Deadline(); ok {
@@ -24,11 +23,8 @@ func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count 
 	defer cancel()
 
 	st, err := inv.Client.Status(ctx)
-	if err != nil || st.MaxHistory == 0 || st.Recovery != nil && (st.Recovery.On || st.Recovery.Own != nil) {
-		return false
-	}
-	isTreeSmall := st.Bytes > 0 && 2*st.Bytes <= st.MaxHistoryBytes // a restricted user gets no size
-	if count >= st.MaxHistory || !isTreeSmall && deletionExceeds(ctx, inv, dir, st.MaxHistoryBytes) {
+	exceeds := func(room int64) bool { return deletionExceeds(ctx, inv, dir, room) }
+	if err == nil && undo.IsFinalDeletion(st, count, exceeds) {
 		inv.Warn("this deletion cannot be undone: it is larger than the history, and the node has no journal. "+
 			"doozer export %s <file> saves a copy", dir)
 		return true
@@ -36,14 +32,13 @@ func warnIfFinal(ctx context.Context, inv *subcmd.Invocation, dir string, count 
 	return false
 }
 
-// deletionExceeds reports whether deleting dir would take more than room bytes of history. The history
-// stores each path twice: with the old value, and with the deletion.
+// deletionExceeds reports whether deleting dir would take more than room bytes of history.
 func deletionExceeds(ctx context.Context, inv *subcmd.Invocation, dir string, room int64) bool {
 	for f, err := range inv.Client.WalkInfo(ctx, dir+"/**") {
 		if err != nil {
 			return false
 		}
-		if room -= int64(store.EntryWeight + 2*len(f.Path) + f.Len); room < 0 {
+		if room -= undo.DeletionBytes(f.Path, f.Len); room < 0 {
 			return true
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	bannerIsCut = `((line) => line.scrollWidth > line.clientWidth)(document.querySelector("#banner p"))`
 
 	// The rows of the table of nodes, as slot, role, state, id and lag.
-	nodeRows = `[...document.querySelectorAll("#members > .scroll tbody tr")].map((tr) =>
+	nodeRows = `[...document.querySelectorAll("#members .content > .scroll tbody tr")].map((tr) =>
 	  ["slot", "role", "look", "node", "lag"].map((name) => tr.querySelector("." + name).textContent).join(" "))`
 
 	// The charts, as the text of their captions and the marks of their axes.
@@ -225,6 +225,9 @@ func TestBrowserShowsFigures(t *testing.T) {
 		"Read latency p50 – p99 – 100 µs 10 µs",
 	})
 
+	// After an outage, latencies span many decades. Their labels still have to fit.
+	b.until(`import("./static/chart.js").then(({ decades }) => decades([90, 14_000_000]).marks)`, []any{10.0, 1e4, 1e7, 1e10})
+
 	// A chart shows the value under the pointer.
 	b.eval(`{
 	  const plot = document.querySelector(".chart svg");
@@ -258,7 +261,7 @@ func TestBrowserShowsThatClusterIsOld(t *testing.T) {
 	}`)
 
 	p.stopped.Store(true)
-	b.until(outdated+`.replace(/at .*:/, "at T:")`, "Last updated at T: this node is unreachable.")
+	b.until(outdated+`.replace(/at 2.*/, "at T")`, "This node does not answer. The page shows the last state that it could read, at T")
 	b.until(`document.querySelector("#members").classList.contains("outdated")`, true)
 	b.eval(`AbortSignal.timeout = usual, ""`)
 	p.stopped.Store(false)

@@ -208,7 +208,7 @@ func (d *dailyWork) deleteDirectory() {
 	b.untilSays("#file .facts", "There is no file here")
 	d.put("/app/old/long", "later")
 	b.tabTo("Undo the deletion")
-	b.untilSays("#file .undo", "left alone: /app/old/long.")
+	b.untilSays(".confirm .warnings", "left alone: /app/old/long.")
 	b.endStep("undo")
 	b.tabTo("Write 2 files")
 	b.untilSays("#file .notice", "is undone in /app/old, except for /app/old/long.")
@@ -299,7 +299,7 @@ func (d *dailyWork) endLock() {
 	b.untilSays("#services .notice", "No session was ended.")
 	b.until(serviceRows+"[1]", "No locks are held")
 
-	// The place outlasts the session, so the next holder waits.
+	// The place outlasts the session, so the next holder would wait. The list shows it until then.
 	lock, err = session.Lock(ctx, "/app/migration")
 	assert.Equal(d.t, nil, err)
 	assert.Equal(d.t, nil, session.DelayExpiry(ctx, time.Hour))
@@ -308,5 +308,8 @@ func (d *dailyWork) endLock() {
 	b.untilSays("#services .notice", "Its locks pass on within")
 	_, ttl, err := d.db.TimeLeft(ctx, lock.Path())
 	assert.T(d.t, err == nil && ttl > time.Hour, ttl, err)
-	b.until(serviceRows+".slice(1)", []any{"No locks are held", "Nothing matches the filter"})
+	b.until(serviceRows+".slice(1)", []any{
+		"/app/migration | 0 holders, 0 waiters, 1 file in the way | \n" + lock.Path() + " | is in the way until it expires | ",
+		"Nothing matches the filter",
+	})
 }

@@ -92,10 +92,10 @@ func (d *dailyWork) undoInChanges() {
 		b.until(newestButtons, []any{file + " Undo", file + " ", file + " "})
 
 		b.press("Undo")
-		b.untilSays("#changes .undo", "Delete 1 file")
-		b.until(fmt.Sprintf("%s.includes(%q)", text("#changes .undo"), note), b == d.user)
+		b.untilSays(".confirm", "Delete 1 file")
+		b.until(fmt.Sprintf("%s.includes(%q)", text(".confirm .warnings"), note), b == d.user)
 		b.press("Delete 1 file")
-		b.untilSays("#changes .change .notice", "is undone.")
-		b.until(fmt.Sprintf("%s.endsWith(%q)", text("#changes .change .notice"), note), b == d.user)
+		b.untilSays("#changes .notice", "is undone.")
+		b.until(fmt.Sprintf("%s.endsWith(%q)", text("#changes .notice"), note), b == d.user)
 	}
 }

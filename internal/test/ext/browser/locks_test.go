@@ -153,7 +153,7 @@ func TestBrowserTellsWhyServicesAreMissing(t *testing.T) {
 	b.untilSays("#services .asof", "You are not permitted to read the locks and sessions.")
 	b.until(texts(headings)+".slice(1)", unknown[1:])
 	refuse(http.StatusUnauthorized, `{"error":"OTHER"}`)
-	b.until(problem, "The node refuses your login. Reload the page, and log in again.")
+	b.until(problem, "The node refuses your login. Log in again.")
 	b.until(texts(headings), unknown)
 
 	w.Sick.Store(true)

@@ -73,7 +73,7 @@ func TestBrowserGivesReasons(t *testing.T) {
 	b.visit("#changes")
 	b.until(texts("#changes .reason"),
 		[]any{"delete all", "delete", "copy", "rename", "undo", "restore", "upload", markup})
-	b.until(texts("#changes .kind")+".slice(1)", []any{"del", "cp", "mv", "undo", "set", "set", "set"})
+	b.until(texts("#changes .kind")+".slice(1)", []any{"del", "cp", "mv", "undo", "undo", "set", "set"})
 	b.press("Show differences")
 	b.until(texts(".log .log .diff > span"), []any{"two", "two"})
 	b.until(`document.querySelectorAll("main img").length`, 0.0)

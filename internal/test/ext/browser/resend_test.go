@@ -79,7 +79,7 @@ func TestBrowserResendsWrites(t *testing.T) {
 		{create, "changed", "one", []writeFault{loseWriteAnswer}},
 		{commit, "done", "two", []writeFault{holdWriteAnswer}},
 		{remove, "done", "", []writeFault{spoilWriteStamp, loseWriteAnswer}},
-		{create, "Service Unavailable Nothing was written.", "", []writeFault{refuseWriteAttempt}},
+		{create, "This node does not answer. Nothing was written.", "", []writeFault{refuseWriteAttempt}},
 		{create, unknown, "one", []writeFault{loseWriteAnswer, spoilWriteStamp}},
 	} {
 		for _, fault := range c.faults {
@@ -150,7 +150,7 @@ func TestBrowserAtDeadNode(t *testing.T) {
 
 	stop()
 	b.press("Save")
-	b.untilSays("#file .editor .message", "The node is unreachable. Your text was not saved")
+	b.untilSays("#file .editor .message", "This node does not answer. Your text was not saved")
 	b.until(fieldText, "two")
 	b.until(summary, "unknown: this node does not answer")
 	b.until(`[...document.querySelectorAll("#banner a")].join(" ")`, "http://127.0.0.1:8080/#/a http://127.0.0.2:8080/#/a")

@@ -269,7 +269,7 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 
 	// The browser's own prompt for a password does not keep the view from learning of a refused login.
 	d.doozer("user", "remove", "app")
-	b.until(text("#services .asof"), "The node refuses your login. Reload the page, and log in again.")
+	b.until(text("#services .asof"), "The node refuses your login. Log in again.")
 	b.until(texts("#services tr"), []any{})
 }
 

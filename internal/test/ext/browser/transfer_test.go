@@ -40,11 +40,8 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 	b.until(text(".preview"), "Your permissions do not allow this.")
 	preview("/app/prod")
 	b.until(texts(".preview li"), []any{"/app/prod/db replacedoldstaged", "/app/prod/limit new"})
-	b.untilSays(".preview", "Files of sessions are left out: /staging/leader.")
-	b.endStep("copy")
-	b.do(chromedp.EmulateViewport(390, 720))
-	b.endStep("copy")
-	b.do(chromedp.EmulateViewport(1280, 720))
+	b.untilSays(".warnings", "Files of sessions are left out: /staging/leader.")
+	b.untilDialogFits("copy")
 	b.press("Copy 2 files, and replace 1")
 	b.until("location.hash", "#/app/prod")
 	assert.Equal(t, "10 staged", w.value("/app/prod/db"))
@@ -88,6 +85,10 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 		preview(to)
 		b.untilSays(".preview", why)
 	}
+	for to, path := range map[string]string{"../x": "/app/x", "./y": "/app/prod/y", "..": "/app/db", "../../../app/z": "/app/z"} {
+		preview(to)
+		b.until(texts(".preview li code"), []any{path})
+	}
 	preview("wrong")
 	b.untilSays(".preview", "/app/prod/wrong")
 	b.typed(".confirm input", "/app/")
@@ -125,7 +126,7 @@ func TestBrowserWarnsOfExpiry(t *testing.T) {
 	for _, verb := range []string{"Copy", "Move"} {
 		b.press(verb)
 		b.typed(".confirm input", "/prod\r")
-		b.untilSays(".preview", "/prod/flag has no TTL now. It gets one, and will expire.")
+		b.untilSays(".warnings", "/prod/flag has no TTL now. It gets one, and will expire.")
 		b.press("Cancel")
 		b.until(text(".confirm"), "none")
 	}
@@ -135,8 +136,8 @@ func TestBrowserWarnsOfExpiry(t *testing.T) {
 		{Kind: store.Del, Path: ctl.Links + "/staging/flag", Rev: store.Clobber},
 	}))
 	b.press("Undo the last change")
-	b.untilSays("#file .undo", "/staging/flag has no TTL now. It gets one, and will expire.")
-	b.until(text(".undo .danger"), "Write 1 file") // the step for the TTL is no file
+	b.untilSays(".warnings", "/staging/flag has no TTL now. It gets one, and will expire.")
+	b.until(text(".confirm .danger"), "Write 1 file") // the step for the TTL is no file
 }
 
 // upload chooses a file, whose content is an expression.
@@ -158,7 +159,7 @@ func TestBrowserUploads(t *testing.T) {
 	b.do(chromedp.EmulateViewport(1280, 720))
 	b.upload("broken.json", `"{"`)
 	b.untilSays(".confirm", "JSON")
-	b.endStep("upload")
+	b.untilDialogFits("upload")
 	w.set("/app/a.json", "[]")
 	b.press("Upload anyway")
 	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
@@ -189,6 +190,7 @@ func TestBrowserRefusesToExposeFiles(t *testing.T) {
 	b.typed(".confirm input", "/app/public\r")
 	b.untilSays(".preview", "This would expose a forbidden file: a user could read /app/public/tls")
 	b.press("Expose the files, and preview")
+	b.untilSays(".warnings", "a user could read /app/public/tls")
 	b.press("Move 1 file")
 	b.until("location.hash", "#/app/public")
 }

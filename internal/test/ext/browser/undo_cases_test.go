@@ -99,9 +99,9 @@ func TestUndoCases(t *testing.T) {
 			b.until(text("#file .facts"), "There is no file here.")
 			b.visit("#" + dir)
 			b.press("Undo the last change")
-			b.until(`document.querySelectorAll(".undo .danger").length`, 1.0)
-			said := b.eval(texts(".undo p"))
-			b.press(fmt.Sprint(b.eval(text(".undo .danger"))))
+			b.until(`document.querySelectorAll(".confirm .danger").length`, 1.0)
+			said := b.eval(texts(".confirm p"))
+			b.press(fmt.Sprint(b.eval(text(".confirm .danger"))))
 			b.until(`/^The change of revision \d+ is undone in [^,]*$/.test(`+undated("#file .notice")+`)`, true)
 			return fmt.Sprint(said)
 		},

@@ -20,7 +20,7 @@ import (
 
 const (
 	undoAnswer = "#file .undo > :last-child"
-	undoFiles  = `[...document.querySelectorAll(".undo h3, .undo .diff, .undo .quiet")].map((el) => el.textContent)`
+	undoFiles  = `[...document.querySelectorAll(".confirm :is(h3, .diff, .quiet)")].map((el) => el.textContent)`
 )
 
 // Undo shows the difference, asks, and brings back a file or a directory at one revision.
@@ -56,7 +56,7 @@ func TestBrowserUndoes(t *testing.T) {
 		"/d/text",
 		strings.TrimSpace(markup) + "two",
 	})
-	b.until(`document.querySelectorAll("#file img").length`, 0.0)
+	b.until(`document.querySelectorAll("img").length`, 0.0)
 	w.set("/d/text", "meanwhile")
 	b.press("Write 2 files, and delete 1")
 	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
@@ -97,7 +97,7 @@ func TestBrowserUndoesInParts(t *testing.T) {
 
 	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
 	b.press("Undo all later changes")
-	b.until(`document.querySelector("#file .undo p")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
+	b.until(`document.querySelector(".confirm .warning")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
 	w.set("/d/7", "meanwhile")
 	b.giveReason("bad push")
 	b.press(fmt.Sprintf("Write %d files", n))
@@ -138,7 +138,7 @@ func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
 
 	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d")
 	b.press("Undo the last change")
-	b.untilSays("#file .undo", "This is not one transaction")
+	b.untilSays(".warnings", "This is not one transaction")
 	w.set("/d/from/b", "taken")
 	w.set("/d/from/large", "taken")
 	b.press("Write 4 files, and delete 2")
@@ -163,8 +163,8 @@ func TestBrowserUndoSkipsTheSameValue(t *testing.T) {
 	assert.Equal(t, "4 good", w.value("/d/a"))
 
 	// A deletion that is too large for a plan says so first.
-	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, owned: 0 }, {})) && true`, true)
-	b.untilSays(".confirm", "cannot undo the deletion of more than 100,000 files")
+	b.until(`import("./static/directory.js").then((m) => void m.confirmDeletion({ path: "/d", count: 100001, sessions: 0, undoBy: "command" }, {})) && true`, true)
+	b.untilSays(".confirm", "cannot undo the deletion of so many files")
 }
 
 // A row of a history takes back its change in all files, and keeps the writes since.
@@ -183,7 +183,7 @@ func TestBrowserUndoesOneChange(t *testing.T) {
 
 	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/jobs/1")
 	b.press("Undo this change") // the topmost is the deletion
-	b.untilSays("#file .undo", "Changed again since, and left alone: /jobs/3.")
+	b.untilSays(".warnings", "Changed again since, and left alone: /jobs/3.")
 	b.press("Write 2 files")
 	b.until(text("#file .notice"), "The change of revision 5 is undone, except for /jobs/3.")
 	for path, want := range map[string]string{
@@ -217,7 +217,7 @@ func TestBrowserUndoesInChanges(t *testing.T) {
 	b.press("Write 2 files")
 	b.until(text("#changes .notice"), "The change of revision 3 is undone.")
 	assert.Equal(t, []string{"5 goodA", "5 goodB", "4 stays"}, []string{w.value("/d/a"), w.value("/d/b"), w.value("/later")})
-	b.press("Resume")
+	b.until(texts("#changes .tools button"), []any{"Pause"})
 	b.until(text("#changes > .log > :first-child > .kind"), "undo")
 }
 

@@ -57,5 +57,5 @@ func TestBrowserShowsWhatTheUserMay(t *testing.T) {
 	b.visit("#/app/none")
 	b.until(text("#file .facts"), "There is no file here, and you may not create it.")
 	b.visit("#/hidden")
-	b.until(text("#file .notice"), "Your permissions do not allow this.")
+	b.until(text("#file .asof"), "Your permissions do not allow this.")
 }

@@ -189,8 +189,8 @@ func TestScreenshotsOfOperations(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
 	ann, ben := s.addUser("ann"), s.addUser("ben")
-	s.startServer("api", "1", `{"host":"10.0.4.11","port":8000,"weight":2,"tags":["eu"]}`, "api[2114]@app-1", nil)
-	s.startServer("api", "2", `{"host":"10.0.4.12","port":8000,"tags":["eu"]}`, "api[1873]@app-2", nil)
+	api1 := s.startServer("api", "1", `{"host":"10.0.4.11","port":8000,"weight":2,"tags":["eu"]}`, "api[2114]@app-1", nil)
+	api2 := s.startServer("api", "2", `{"host":"10.0.4.12","port":8000,"tags":["eu"]}`, "api[1873]@app-2", nil)
 	s.startServer("api", "3", "10.0.4.13:8000", "api[2290]@app-3", errors.New("the database does not answer"))
 	s.startServer("web", "1", "10.0.5.20:443", "nginx[731]@web-1", nil)
 	s.startServer("web", "2", "10.0.5.21:443", "nginx[702]@web-2", nil)
@@ -199,6 +199,12 @@ func TestScreenshotsOfOperations(t *testing.T) {
 	url := s.c.Machines[0].URL
 	b := browse(t, url+"/#services")
 	b.untilSays("#services", "10.0.3.7:8443")
+	for i, db := range []*client.Client{api1, api2} {
+		session, err := db.NewSession(t.Context())
+		assert.Equal(t, nil, err)
+		go func() { _, _ = session.Lock(t.Context(), "/locks/migration") }() // the page shows the outcome
+		b.untilSays("#services", fmt.Sprint("1 holder, ", i, " waiter"))
+	}
 	billing.Close()
 	b.until(texts(".departed.down td.instance"), []any{"billing/1"})
 
@@ -210,7 +216,7 @@ func TestScreenshotsOfOperations(t *testing.T) {
 	ann("mv", "-m", "staging is now called preview", "/config/staging", "/config/preview")
 	b.untilSays("#services", "new disk")
 	b.until(summary, wellWords)
-	b.picture("services", "light", 615)
+	b.picture("services", "light", 885)
 
 	b.visit("#changes")
 	b.untilSays("#changes", "staging is now called preview")

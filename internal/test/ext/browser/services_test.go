@@ -219,7 +219,7 @@ func (b *tab) untilDialogFits(name string) {
 		b.endStep(name)
 		b.until(`((dialog) => dialog.scrollHeight <= dialog.clientHeight && [...dialog.children].every((el) => {
 		  const { top, bottom } = el.getBoundingClientRect();
-		  return top >= 0 && bottom <= innerHeight;
+		  return top >= 0 && bottom <= innerHeight && (!el.matches(".warnings") || el.scrollHeight <= el.clientHeight);
 		}))(document.querySelector(".confirm"))`, true)
 	}
 }

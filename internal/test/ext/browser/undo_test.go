@@ -98,6 +98,7 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	b := browse(t, fmt.Sprint(url, "/#/d?rev=", n+1))
 	b.press("Undo all later changes")
 	b.until(`document.querySelector(".confirm .warning")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
+	b.untilDialogFits("undo-parts")
 	w.set("/d/7", "meanwhile")
 	b.giveReason("bad push")
 	b.press(fmt.Sprintf("Write %d files", n))
@@ -272,6 +273,7 @@ func TestBrowserWarnsOfFinalDeletion(t *testing.T) {
 		b.press("Delete")
 		b.untilSays(".confirm h2", dir)
 		b.until(text(".confirm")+`.includes("cannot be undone")`, isFinal)
+		b.untilDialogFits("delete")
 		b.press("Cancel")
 	}
 	check("/many", true)

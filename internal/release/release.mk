@@ -6,7 +6,7 @@
 RELEASED := $(shell sed -n 's/^const LatestRelease = "\(.\{8\}\).*/\1/p' internal/test/kit/testenv/release.go)
 
 # For the packages and the image. Builds of the same commit are identical.
-NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+NFPM      := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 SBOM      := github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 VERSION   ?= $(shell internal/release/version.sh)
 STAMP      = -X github.com/ha/doozer/cmd/internal/version.release=$(VERSION)

@@ -486,7 +486,7 @@ def check_denied_release() -> None:
 
 def check_close_ends_leaders() -> None:
     """close ends a loop that waits for the next leader."""
-    node = Node(OK, OK, *[NEVER] * 100)
+    node = Node(OK, (404, {"error": "NOENT"}, {}), *[NEVER] * 100)
     db = connect(node)
     leaders = THREADS.submit(list, db.leaders("/a"))
     until(lambda: len(node.queries) >= 3)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import heapq
 import inspect
 import logging
 import numbers
@@ -50,6 +51,7 @@ class _Files:
     def __init__(self, base: dict[str, File]) -> None:
         self._base = base  # never changes once a copy has it
         self._later: dict[str, File | None] | None = None  # the changes since then; None: no copy has the base
+        self._order: list[list[str]] = []  # has the sorted paths of the base once they are needed; copies share it
         self.count = len(base)
 
     def get(self, path: str) -> File | None:
@@ -61,17 +63,27 @@ class _Files:
         self.count += (file is not None) - (self.get(path) is not None)
         if self._later is None:
             _set(self._base, path, file)
+            self._order.clear()
             return
 
         self._later[path] = file
         if len(self._later) ** 2 > len(self._base):
-            self._base, self._later = self.as_dict(), None
+            self._base, self._later, self._order = self.as_dict(), None, []
 
     def copy(self) -> _Files:
         self._later = self._later or {}
         other = _Files(self._base)
-        other._later, other.count = dict(self._later), self.count
+        other._later, other._order, other.count = dict(self._later), self._order, self.count
         return other
+
+    def walk(self) -> Iterator[str]:
+        """Return the paths in the order of a walk. The first ones are cheap, so a queue can look for its head after each change."""
+        if not self._order:
+            self._order.append(sorted(self._base, key=_place))
+        later = self._later or {}
+        kept = (path for path in self._order[0] if later.get(path, True) is not None)
+        new = sorted((path for path, file in later.items() if file is not None and path not in self._base), key=_place)
+        return heapq.merge(kept, new, key=_place) if new else kept
 
     def as_dict(self) -> dict[str, File]:
         files = dict(self._base)
@@ -93,7 +105,6 @@ class View(Mapping[str, "File"]):
     def __init__(self, files: _Files, rev: int, cluster: str = "") -> None:
         self._files = files
         self._cluster = cluster  # known only to a mirror with a saved copy
-        self._paths: list[str] | None = None  # in the order of a walk; None: not sorted yet
         self.rev = rev
         self._value: Any = None
 
@@ -112,9 +123,7 @@ class View(Mapping[str, "File"]):
         return file
 
     def __iter__(self) -> Iterator[str]:
-        if self._paths is None:
-            self._paths = sorted(self._files.as_dict(), key=_place)
-        return iter(self._paths)
+        return self._files.walk()
 
     def __len__(self) -> int:
         return self._files.count

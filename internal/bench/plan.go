@@ -90,6 +90,7 @@ func (b *bench) plan() []section {
 		}},
 		{clientsTable, nil, false, clientsTitle, b.measureClients, nil},
 		{librariesSection, nil, !b.hasOld(), librariesTitle, b.measureLibraries, librariesGoals()},
+		{recipesSection, nil, !b.hasOld(), secureTitle, b.measureRecipes, nil},
 		{"neighbours", []string{largeWritesPart, deletionsPart, limitedLinksPart}, true, "three nodes, on disk",
 			b.compareNeighbours, neighbourGoals()},
 		{"restart100mb", nil, true, "three nodes, 100 MB", b.compareRestarts(100_000), restart},

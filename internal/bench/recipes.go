@@ -43,12 +43,12 @@ func jobName(i int) string { return fmt.Sprintf("%07d", i) }
 
 // measureRecipes measures the columns by turns.
 func (b *bench) measureRecipes(ctx context.Context, t *table) error {
-	return b.compareRecipes(ctx, t, []int{1_000, 10_000})
+	return b.compareRecipes(ctx, t, startSecureEtcd, []int{1_000, 10_000})
 }
 
-func (b *bench) compareRecipes(ctx context.Context, t *table, backlogs []int) error {
+func (b *bench) compareRecipes(ctx context.Context, t *table, startEtcd starter, backlogs []int) error {
 	rights := testcluster.Config{Rights: []string{"write /queue/**"}}
-	all, err := startSystems(ctx, b.disk, b.shippedWith(rights), startSecureEtcd)
+	all, err := startSystems(ctx, b.disk, b.shippedWith(rights), startEtcd)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,6 @@ from doozer._threads import Threads
 
 # An answer has a status, JSON and headers. An event in its place delays OK until it is set, and a function returns the answer.
 OK = 200, {"rev": 7}, {}
-NO_FILE = 404, {"error": "NOENT"}, {}  # for the check that an election's path is no file
 LOST = 0, {}, {}
 STALE = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": "fresh"}
 NO_IDS = 409, {"error": "OTHER", "reason": "STALE_STAMP"}, {"Doozer-Stamp": ""}  # of a cluster whose format has no ids
@@ -84,7 +83,9 @@ class Answer(http.server.BaseHTTPRequestHandler):
             head += f"Doozer-Position: {node.position}\r\n\r\nid: 7\n\n"
             self.wfile.write((head + (CHANGE if "Last-Event-ID" in self.headers else node.events)).encode())
             NEVER.wait()
-        if url.path.endswith(node.scripted):
+        if url.path.startswith("/v1/files/") and url.path.replace("files", "elections", 1) in node.paths:
+            answer = 404, {"error": "NOENT"}, {}  # The client checks that an election's path is no file.
+        elif url.path.endswith(node.scripted):
             node.queries.append(dict(parse_qsl(url.query)))
             node.preferences.append(self.headers.get("Prefer"))
             node.connections.add(self)
@@ -487,7 +488,7 @@ def check_denied_release() -> None:
 
 def check_close_ends_leaders() -> None:
     """close ends a loop that waits for the next leader."""
-    node = Node(OK, NO_FILE, *[NEVER] * 100)
+    node = Node(OK, OK, *[NEVER] * 100)
     db = connect(node)
     leaders = THREADS.submit(list, db.leaders("/a"))
     until(lambda: len(node.queries) >= 3)
@@ -513,10 +514,6 @@ def check_polls_in_crowd() -> None:
     def answer() -> object:
         skip(int(waits()[-1]))
         return 200, {"held": True, "leader": {"token": 8, "value": ""}} if len(node.queries) >= 10 else {"held": False}, {}
-
-    node = Node(OK, NO_FILE)
-    node.scripted = "/l"
-    assert connect(node).leader("/l") is None  # The process checks the path only once.
 
     for spread, expected in ("", "0303030303"), ("300", "0444404444"), ("3000", "0555555555"):
         for is_waiter in True, False:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -169,8 +170,8 @@ type parsedInstance struct {
 
 // instanceParser parses the states of one mirror. It parses, and warns of, each value only once.
 type instanceParser struct {
-	files   map[string]parsedInstance // the files of the previous state, by path
-	isFirst bool                      // no state has been parsed yet
+	files   []parsedInstance // the files of the previous state, in byte order of their names
+	isFirst bool             // no state has been parsed yet
 }
 
 func newInstanceParser() *instanceParser { return &instanceParser{isFirst: true} }
@@ -185,22 +186,23 @@ func (p *instanceParser) parseView(ctx context.Context, view *View) (instanceLis
 		}
 	}
 
-	files := make(map[string]parsedInstance, view.Len())
-	var usable []parsedInstance
+	files, known := make([]parsedInstance, 0, view.Len()), p.files
 	for f := range view.All() {
-		in, isKnown := p.files[f.Path]
-		if !isKnown || !bytes.Equal(in.Value, f.Value) {
-			if in = parseInstance(f); in.err != nil {
-				m.mistakes.warn("an instance of a service is left out", "path", f.Path, "why", in.err)
-			}
+		name := path.Base(f.Path)
+		for len(known) > 0 && known[0].Name < name {
+			known = known[1:]
+		}
+		var in parsedInstance
+		if len(known) > 0 && known[0].Name == name && bytes.Equal(known[0].Value, f.Value) {
+			in = known[0]
+		} else if in = parseInstance(f); in.err != nil {
+			m.mistakes.warn("an instance of a service is left out", "path", f.Path, "why", in.err)
 		}
 		in.Rev = f.Rev
-		if files[f.Path] = in; in.err == nil {
-			usable = append(usable, in)
-		}
+		files = append(files, in)
 	}
 	p.files = files
-	return markStandbys(usable), nil
+	return markStandbys(files), nil
 }
 
 func parseInstance(f File) parsedInstance {
@@ -215,17 +217,22 @@ func parseInstance(f File) parsedInstance {
 	}, in.Rank(), err}
 }
 
-// markStandbys lists usable instances. Those of the lowest rank are active.
-func markStandbys(usable []parsedInstance) (lists instanceLists) {
-	if len(usable) == 0 {
+// markStandbys lists the usable instances. Those of the lowest rank are active.
+func markStandbys(files []parsedInstance) (lists instanceLists) {
+	best, usable := math.MaxInt, 0
+	for i := range files {
+		if files[i].err == nil {
+			best, usable = min(best, files[i].rank), usable+1
+		}
+	}
+	if usable == 0 {
 		return lists
 	}
-	best := usable[0].rank
-	for _, in := range usable {
-		best = min(best, in.rank)
-	}
-	lists.bounds = []int64{0}
-	for _, in := range usable {
+	lists = instanceLists{make([]Instance, 0, usable), make([]Instance, 0, usable), make([]int64, 1, usable+1)}
+	for _, in := range files {
+		if in.err != nil {
+			continue
+		}
 		in.Standby = in.rank > best
 		if lists.all = append(lists.all, in.Instance); !in.Standby {
 			// If an active instance has weight 0, all have, and they get equal shares.
@@ -233,5 +240,6 @@ func markStandbys(usable []parsedInstance) (lists instanceLists) {
 			lists.active = append(lists.active, in.Instance)
 		}
 	}
+	lists.all, lists.active = slices.Clip(lists.all), slices.Clip(lists.active) // callers may append
 	return lists
 }

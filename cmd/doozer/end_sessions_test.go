@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -141,5 +142,46 @@ func TestLockTakenJustBeforeEndOutlastsSession(t *testing.T) {
 		c.expect(t, 0, "del -now "+ctl.Sessions+"/"+sessions[0].Name()+" -1")
 		_, err := next.TryLock(t.Context(), "/jobs/"+sessions[0].Name())
 		assert.Equal(t, nil, err)
+	})
+}
+
+// Sessions that end by themselves during the command do not each cost a round trip.
+func TestEndingSessionsThatExpireInCrowds(t *testing.T) {
+	const sessions, perTxn = 2000, 500
+	t.Setenv("DOOZER_RWSECRET", failoverSecret)
+	inVirtualTime(t, func(t *testing.T) {
+		ctx := t.Context()
+		c, jobs := startWithJobs(t)
+		c.expect(t, 0, "put /ctl/lease 1h")
+		path := func(i int) string { return fmt.Sprintf("%s/s%04d", ctl.Sessions, i) }
+		commit := func(from, to int, add func(*client.Txn, int)) int64 {
+			txn := new(client.Txn)
+			for i := from; i < to; i++ {
+				add(txn, i)
+			}
+			rev, err := jobs.Commit(ctx, txn)
+			assert.Equal(t, nil, err)
+			return rev
+		}
+		var rev int64
+		began := time.Now()
+		for i := 0; i < sessions; i += perTxn {
+			rev = commit(i, i+perTxn, func(txn *client.Txn, i int) { txn.Set(path(i), client.Missing, nil) })
+		}
+		roundTrip := time.Since(began) / (sessions / perTxn)
+
+		var others sync.WaitGroup
+		others.Go(func() {
+			_, err := jobs.Wait(ctx, path(0), rev+1)
+			assert.Equal(t, nil, err)
+			began := time.Now()
+			commit(1000, 1000+perTxn, func(txn *client.Txn, i int) { txn.Del(path(i), client.Clobber) })
+			_, err = jobs.Wait(ctx, path(sessions-1), rev+1)
+			assert.Equal(t, nil, err)
+			assert.T(t, time.Since(began) < perTxn/5*roundTrip, time.Since(began), roundTrip)
+		})
+		c.expect(t, 0, "end-sessions -f jobs")
+		others.Wait()
+		c.expect(t, 22, "stat "+path(1000+perTxn))
 	})
 }

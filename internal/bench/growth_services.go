@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -76,14 +77,19 @@ func pickInstance(n *growthNode, instances int) (operation, error) {
 
 // drainInstance drains the host of one instance with the command, and puts it back.
 func drainInstance(n *growthNode, instances int) (operation, error) {
-	_, err := n.Register(n.ctx, "web", "own", []byte("10.255.0.1:80"))
+	r, err := n.Register(n.ctx, "web", "own", []byte("10.255.0.1:80"))
+	if err != nil {
+		return nil, err
+	}
+	// It has to be closed before its client. An error does not matter, since the node ends too.
+	n.clients = append([]io.Closer{closerFunc(func() { _ = r.Close(n.ctx) })}, n.clients...)
 	return func(int) error {
 		_, err := n.runTool("doozer", "-a", n.node.Addr, "drain", "-host", "10.255.0.1")
 		if err == nil {
 			_, err = n.runTool("doozer", "-a", n.node.Addr, "undrain", "-host", "10.255.0.1")
 		}
 		return err
-	}, errors.Join(err, n.write(instances, instanceFile))
+	}, n.write(instances, instanceFile)
 }
 
 // createAfterRevision takes the slowest path of a compare-and-set: the file is missing, so the client has to
@@ -99,6 +105,9 @@ func createAfterRevision(n *growthNode, changes int) (operation, error) {
 func endLeakedSessions(n *growthNode, sessions int) (operation, error) {
 	secret, err := n.runTool("doozer", "-a", n.node.Addr, "user", "add", "jobs", "write", "/jobs/**")
 	if err != nil {
+		return nil, err
+	}
+	if _, err := n.Set(n.ctx, ctl.Lease, client.Clobber, []byte("1h")); err != nil { // so that the command ends them all
 		return nil, err
 	}
 	jobs, err := n.dialNode(strings.TrimSpace(string(secret)))

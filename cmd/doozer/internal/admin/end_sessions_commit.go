@@ -38,7 +38,7 @@ func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) (err erro
 	if e.leases, err = inv.ReadLeases(ctx); err != nil {
 		return err
 	}
-	for todo, conflicts := slices.Collect(maps.Keys(e.plan)), 0; len(todo) > 0; {
+	for todo, conflicts := slices.Sorted(maps.Keys(e.plan)), 0; len(todo) > 0; {
 		if conflicts == maxConflicts {
 			return subcmd.Mismatchf("the tree changes too often: pause its busiest writer, or leave out -unused")
 		}
@@ -105,7 +105,8 @@ func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []st
 		if s := e.plan[name]; e.onlyUnused && len(s.files) > 0 {
 			inv.Report("the session %s stays, because it has got the file %s meanwhile", name, s.files[0])
 			delete(e.plan, name)
-			return slices.Delete(todo, i, i+1), nil
+			todo[i] = todo[0]
+			return todo[1:], nil
 		}
 		e.plan[name].addEnd(txn)
 	}
@@ -129,7 +130,7 @@ func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []st
 	case !hasStep || !errors.Is(err, client.ErrRevMismatch):
 		return nil, err
 	case step/2 < len(lot):
-		return slices.Delete(todo, step/2, step/2+1), nil
+		return e.dropEnded(ctx, inv, todo, len(lot), step/2)
 	case e.onlyUnused:
 		return todo, nil
 	default: // the session has set a lock-delay
@@ -138,6 +139,26 @@ func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []st
 		e.plan[name].lease, e.plan[name].leaseRev = string(lease), rev
 		return todo, err
 	}
+}
+
+// dropEnded returns todo without todo[failed], and without those of its first n sessions that are missing.
+// Leaked sessions often expire in crowds, and would otherwise each cost a failed transaction.
+func (e *ending) dropEnded(ctx context.Context, inv *subcmd.Invocation, todo []string, n, failed int) ([]string, error) {
+	reads := make([]client.Read, n)
+	for i := range reads {
+		reads[i] = client.Read{Path: e.plan[todo[i]].path, NoValue: true}
+	}
+	dropped := 0
+	for i, r := range inv.Client.ReadAll(ctx, reads) {
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		if i == failed || len(r.Files) == 0 {
+			todo[i] = todo[dropped]
+			dropped++
+		}
+	}
+	return todo[dropped:], nil
 }
 
 // listRevocations returns the revocations of those sessions that can have locks which must outlast them.

@@ -93,6 +93,9 @@ type nodeInfo struct {
 	// as for a silent node.
 	Lag      *int64 `json:"lag,omitempty"`
 	Writable bool   `json:"writable"` // it proposes writes itself
+
+	Health string `json:"health"` // well, weak or down
+	State  string `json:"state"`  // the cause of Health, for people
 }
 
 // serveCluster answers with this node's view of the cluster, also without a quorum.

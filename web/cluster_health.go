@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/health"
@@ -77,7 +79,46 @@ func (r *registry) describeNode(status *proto.Status, files registered, majority
 		n.Lag = &lag
 	}
 	n.Writable = n.Alive && files.Writable && majority
+	n.Health, n.State = n.assess(status)
 	return n
+}
+
+// assess returns the health of a node, and its state in words. st is the status of this node.
+func (n *nodeInfo) assess(st *proto.Status) (nodeHealth, state string) {
+	switch {
+	case slices.ContainsFunc(recoveryOf(st).Conflicts, func(c proto.Conflict) bool { return c.Addr == n.Addr }):
+		return down, "has another cluster's data"
+	case !n.Alive && health.IsHeardByAny(st, n.ID):
+		return weak, "cut off from this node"
+	case !n.Alive && n.HeardMS < 0:
+		return down, "unreachable"
+	case !n.Alive:
+		return down, "unreachable for " + formatSilence(time.Duration(n.HeardMS)*time.Millisecond)
+	case n.Role == "shunned":
+		return weak, "alive, without its slot"
+	case slices.Contains(st.Restarting, n.Addr):
+		return weak, "keeps restarting"
+	case slices.Contains(st.Uncallable, n.ID):
+		return weak, "accepts no connection"
+	case n.Suspect:
+		return weak, "suspect"
+	case n.Slow && n.AnswerUS > 0:
+		return weak, fmt.Sprintf("slow: answers in %.1f ms", float64(n.AnswerUS)/1000)
+	case n.Slow:
+		return weak, "slow"
+	case n.Cut == 1:
+		return weak, "cut off from 1 other"
+	case n.Cut > 1:
+		return weak, fmt.Sprintf("cut off from %d others", n.Cut)
+	}
+	return well, well
+}
+
+func formatSilence(d time.Duration) string {
+	if d < 2*time.Minute {
+		return fmt.Sprintf("%.0f s", d.Seconds())
+	}
+	return fmt.Sprintf("%.0f min", d.Minutes())
 }
 
 // pulseLag returns how many revisions a node was behind when it wrote its last pulse, or -1 before
@@ -100,7 +141,7 @@ func countHeard(status *proto.Status) (n int) {
 	return n
 }
 
-// The states of a cluster, as /v1/cluster names them.
+// The states of a cluster or a node, as /v1/cluster names them.
 const (
 	well = "well"
 	weak = "weak" // at risk

@@ -287,3 +287,29 @@ func TestClusterNamesSlowMember(t *testing.T) {
 	assert.Equal(t, []bool{false, false, true}, []bool{c.Nodes[0].Slow, c.Nodes[1].Slow, c.Nodes[2].Slow})
 	assert.Equal(t, weak, c.Health)
 }
+
+func TestNodeStates(t *testing.T) {
+	st := &proto.Status{
+		ID: "A", Hears: map[string][]string{"B": {"A", "far"}}, Restarting: []string{"r:1"}, Uncallable: []string{"closed"},
+		Recovery: &proto.RecoveryStatus{Conflicts: []proto.Conflict{{Addr: "other:1"}}},
+	}
+	for want, n := range map[string]nodeInfo{
+		"well: well":                       {Alive: true},
+		"down: has another cluster's data": {Alive: true, Addr: "other:1"},
+		"weak: cut off from this node":     {ID: "far"},
+		"down: unreachable":                {ID: "C", HeardMS: -1},
+		"down: unreachable for 7 s":        {ID: "C", HeardMS: 7100},
+		"down: unreachable for 3 min":      {ID: "C", HeardMS: 185_000},
+		"weak: alive, without its slot":    {Alive: true, Role: "shunned"},
+		"weak: keeps restarting":           {Alive: true, Addr: "r:1"},
+		"weak: accepts no connection":      {Alive: true, ID: "closed"},
+		"weak: suspect":                    {Alive: true, Suspect: true},
+		"weak: slow":                       {Alive: true, Slow: true},
+		"weak: slow: answers in 9.1 ms":    {Alive: true, Slow: true, AnswerUS: 9140},
+		"weak: cut off from 1 other":       {Alive: true, Cut: 1},
+		"weak: cut off from 2 others":      {Alive: true, Cut: 2},
+	} {
+		health, state := n.assess(st)
+		assert.Equal(t, want, health+": "+state)
+	}
+}

@@ -26,6 +26,13 @@ func (rq *request) serveDeletionPlan() error {
 	if q.err != nil {
 		return q.err
 	}
+	// The work grows with the directory, and a permit for a list ends after a second.
+	release := rq.undoPlans.take(rq.ctx, rq.who.Name())
+	if release == nil {
+		return errSearchEnded
+	}
+	defer release()
+
 	status, err := rq.statusInTime()
 	if err != nil {
 		return err

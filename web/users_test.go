@@ -99,13 +99,14 @@ func readAddresses(rev int64) (addresses []string) {
 			"/v1/files"+path+"?local=1&limit=1")
 		if path != "/" {
 			addresses = append(addresses, "/v1/locks"+path, "/v1/elections"+path, "/v1/prometheus-sd?dir="+path,
-				"/v1/export?path="+path)
+				"/v1/export?path="+path, "/v1/deletion-plan?path="+path)
 		}
 	}
 	for _, glob := range rightstest.Globs() {
 		query := url.Values{"glob": {glob}}.Encode()
 		addresses = append(addresses, "/v1/walk?"+query, "/v1/walk?limit=2&after=/d1/f1&"+query,
-			"/v1/changes?"+query, "/v1/changes?except=/ctl/**&"+query, "/v1/search?text=1&"+query)
+			"/v1/changes?"+query, "/v1/changes?except=/ctl/**&"+query, "/v1/search?text=1&"+query,
+			"/v1/changes?text=1&"+query)
 	}
 	return addresses
 }

@@ -93,7 +93,7 @@ type Server struct {
 	forced   atomic.Pointer[forcedValue]
 
 	permits   listSemaphore
-	undoPlans listSemaphore // limits concurrent planning of undos, copies and moves
+	undoPlans listSemaphore // limits concurrent planning of undos, copies, moves and deletions
 
 	openPlans openPlans
 	bodyTurns bodyTurns

@@ -77,6 +77,11 @@ func (h hearing) runs(m proto.MemberStatus) bool {
 	return IsHeard(m)
 }
 
+// IsHeardByAny reports whether a status shows that any node hears the member with an id.
+func IsHeardByAny(st *proto.Status, id string) bool {
+	return Facts{Status: st}.mergeHearing().runs(proto.MemberStatus{ID: id, Suspect: true, HeardMS: -1})
+}
+
 // blame attributes the broken links among the running members. A member is cut off if several of its
 // links are broken and the rest gives it no quorum, or if it is slow and has any broken link. blame
 // returns the remaining broken links as pairs, since neither end is known to be at fault.

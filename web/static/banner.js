@@ -2,7 +2,7 @@
 
 import { getJSON } from "./api.js";
 import { button } from "./button.js";
-import { kindOf } from "./failure.js";
+import { kindOf, noteSilence } from "./failure.js";
 import { element } from "./line.js";
 import { loginButton } from "./login.js";
 
@@ -46,6 +46,7 @@ async function askNode() {
   // While the cluster is down, the status is 503, and the error has the findings.
   const answer = await getJSON("health", {}, AbortSignal.timeout(PATIENCE)).catch((err) => err);
   const { findings, steps } = answer;
+  noteSilence(!findings && kindOf(answer) === "down");
   return findings ? [{ ...findings[0], steps }, ...findings.slice(1)] : [findingOf(answer)];
 }
 

@@ -77,7 +77,8 @@ function summarize({ changes, count, deleted, dir, move }, isPart, isFiltered) {
   if (drainMarks.length > 0) return drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
   /** @param {number} n */
   const files = (n) => `${isPart ? "at least " : ""}${plural(n, isFiltered ? "matching file" : "file")}`;
-  if (move) return `${files(count - deleted)} from ${move.from} to ${move.to}`;
+  // A move does not write a target that has the value already, and a filter can hide either path of a file.
+  if (move) return `${files(Math.max(deleted, count - deleted))} from ${move.from} to ${move.to}`;
   return `${files(count)} in ${dir}${deleted ? `, ${deleted.toLocaleString("en")} deleted` : ""}`;
 }
 
@@ -91,7 +92,8 @@ function summarize({ changes, count, deleted, dir, move }, isPart, isFiltered) {
  */
 function commandRow(run, summary, isOpen, say) {
   const { first, count } = run;
-  const kind = run.changes.find(({ verb }) => verb)?.verb ?? (count > 1 ? "txn" : undefined);
+  const isExpiry = run.deleted === count && !first.by;
+  const kind = run.changes.find(({ verb }) => verb)?.verb ?? (isExpiry ? "del" : count > 1 ? "txn" : undefined);
   const row = count > 1 ? foldedRow(run, kind, summary, isOpen) : new FileRow(first, kind).element;
   const [time = "", by = ""] = originOf({ time: first.time, by: first.by });
   row.prepend(element("span", "made", time), Object.assign(element("span", "by", by), { title: by }));

@@ -3,7 +3,7 @@
 import { button } from "./button.js";
 import { ChangeRows } from "./change-rows.js";
 import { joinRuns, runsOf } from "./change-runs.js";
-import { describeAge, explainRead, isRefusal, isTransient, RETRY } from "./failure.js";
+import { describeAge, describeSilence, explainRead, followSilence, isRefusal, isTransient, RETRY } from "./failure.js";
 import { explain } from "./files.js";
 import { FilterField } from "./filterfield.js";
 import { Latest } from "./latest.js";
@@ -25,6 +25,7 @@ export class Changes {
   #loadedFrom = 0; // the revision from which on they lack no change
   #upTo = 0; // the revision up to which they lack no change; 0 if that is not known
   #asOf = 0; // when the node last answered, in ms
+  #failure = ""; // why the latest request has failed
   #retry = 0; // a timer, after a request has failed
   #newest = true; // whether they begin with the newest change
   #journal = null; // aborts the search of the journal, once the user has asked for that
@@ -54,6 +55,7 @@ export class Changes {
     const head = element("div", "head");
     head.append(tools, this.#problem, this.#notice);
     el.append(head, this.#list, this.#end, this.#gaps.element);
+    followSilence(() => this.#complain(this.#failure));
     el.addEventListener("scroll", () => this.#scrolled());
     this.#bottom = new IntersectionObserver((seen) => seen.at(-1).isIntersecting && this.#more(), { root: el, rootMargin: "400px" });
   }
@@ -174,15 +176,17 @@ export class Changes {
       signal?.throwIfAborted();
       if (selection !== this.#selection || this.#filter === null) return null;
       if (isRefusal(err)) this.#clear();
-      const why = err.status === 400 ? explain(err) : explainRead(err, "the changes");
-      this.#complain(this.#runs.length > 0 ? `${why} ${describeAge(this.#asOf)}` : why);
+      this.#complain(err.status === 400 ? explain(err) : explainRead(err, "the changes"));
       clearTimeout(this.#retry);
       if (isTransient(err)) this.#retry = setTimeout(this.#runs.length > 0 ? again : () => this.#top(), RETRY);
       return null;
     }
   }
 
-  #complain(problem) {
+  #complain(failure) {
+    this.#failure = failure;
+    const why = failure || describeSilence();
+    const problem = why && this.#runs.length > 0 ? `${why} ${describeAge(this.#asOf)}` : why;
     write(this.#problem, problem);
     this.#element.classList.toggle("failed", problem !== "");
   }

@@ -31,10 +31,8 @@ function slotRow({ slot, id }) {
 }
 
 function nodeRow(one, self, slot) {
-  const inConflict = self.recovery?.conflicts?.some(({ addr }) => addr === one.addr);
-  const [look, state] = inConflict ? ["bad", "has another cluster's data"] : stateOf(one, self);
   return {
-    look,
+    look: one.health === "down" ? "bad" : one.health,
     self: one.id === self.id,
     cells: {
       Slot: slot,
@@ -43,32 +41,12 @@ function nodeRow(one, self, slot) {
       Address: one.addr,
       Host: one.hostname,
       Version: one.version,
-      State: state,
+      State: one.state,
       Applied: String(one.applied),
       Lag: String(one.lag ?? ""),
       Writes: one.alive ? (one.writable ? "yes" : "no") : "",
     },
   };
-}
-
-function stateOf({ id, addr, role, alive, suspect, slow, answer_us: answer, cut, heard_ms: heard }, self) {
-  if (!alive && Object.values(self.hears ?? {}).some((ids) => ids.includes(id))) return ["weak", "cut off from this node"];
-  if (!alive) return ["bad", heard < 0 ? "unreachable" : `unreachable for ${age(heard)}`];
-  if (role === "shunned") return ["weak", "alive, without its slot"];
-  if (self.restarting?.includes(addr)) return ["weak", "keeps restarting"];
-  if (self.uncallable?.includes(id)) return ["weak", "accepts no connection"];
-  if (suspect) return ["weak", "suspect"];
-  if (slow) return ["weak", answer ? `slow: answers in ${milliseconds(answer)}` : "slow"];
-  return cut ? ["weak", `cut off from ${cut} other${cut === 1 ? "" : "s"}`] : ["well", "well"];
-}
-
-function milliseconds(us) {
-  return `${us < 10_000 ? (us / 1000).toFixed(1) : Math.round(us / 1000)} ms`;
-}
-
-function age(ms) {
-  const s = Math.round(ms / 1000);
-  return s < 120 ? `${s} s` : `${Math.round(s / 60)} min`;
 }
 
 // newNodes returns the table.

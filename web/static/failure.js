@@ -45,6 +45,31 @@ export const isTransient = (err) => !(err instanceof ApiError) || err.status ===
  */
 export const describeAge = (asOf) => `The page shows the last state that it could read, at ${format(new Date(asOf))}.`;
 
+let isSilent = false;
+/** @type {(() => void)[]} */
+const silenceListeners = [];
+
+/**
+ * Returns NO_ANSWER while the banner gets no answer from the node, and otherwise "". The banner notices a node that hangs within
+ * seconds, whereas a view has to wait much longer for its own requests, which may read the journal.
+ */
+export const describeSilence = () => (isSilent ? NO_ANSWER : "");
+
+/**
+ * Calls a function whenever the result of describeSilence changes.
+ * @param {() => void} listener
+ */
+export function followSilence(listener) {
+  silenceListeners.push(listener);
+}
+
+/** @param {boolean} silent whether the banner's latest request got no answer */
+export function noteSilence(silent) {
+  if (silent === isSilent) return;
+  isSilent = silent;
+  for (const listener of silenceListeners) listener();
+}
+
 /** Whether the banner says that the cluster is down. */
 export const isClusterDown = () => document.body.dataset.health === "down";
 

@@ -6,7 +6,7 @@ import { confirmAction } from "./confirm.js";
 import { confirmDeletion, deleteDirectory, downloadDirectory, planDeletion } from "./directory.js";
 import { editable } from "./edit.js";
 import { Edits } from "./edits.js";
-import { describeAge, isRefusal, isTransient, RETRY } from "./failure.js";
+import { describeAge, describeSilence, followSilence, isRefusal, isTransient, RETRY } from "./failure.js";
 import { download, entriesOf, factsOf, lastChangeOf, valueOf } from "./filebody.js";
 import { History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
@@ -38,6 +38,7 @@ export class FilePanel {
   #now = null; // the content when it was last read
   #wanted = ""; // a path where the user wants a new file, if there is none
   #asOf = 0; // when #now was read, in ms
+  #failure = ""; // why the last read has failed
   #retry = 0; // a timer, after a read has failed
   #down = false; // whether the panel says that the node takes no writes
   #hadFiles = false; // whether files were deleted at or below the path, which its history does not show
@@ -51,7 +52,7 @@ export class FilePanel {
   #name = element("h2", "path");
   #facts = element("p", "facts");
   #origin = element("p", "origin");
-  #problem = element("p", "asof"); // why the last read has failed
+  #problem = element("p", "asof"); // why the content may be old, or is missing
   #notice = element("p", "notice");
   #tools = element("p", "buttons");
   #body = element("div", "body");
@@ -77,6 +78,7 @@ export class FilePanel {
       e.preventDefault();
       this.#close();
     });
+    followSilence(() => this.#tell(this.#failure));
     setInterval(() => this.#now && this.#place.path && this.#drawFacts(), TICK);
   }
 
@@ -179,12 +181,17 @@ export class FilePanel {
     if (isRefusal(err) && !editor) this.#forget(rev);
     if (isRefusal(err)) this.#past.hidden = true;
     if (this.#now) this.#show({ ...this.#now, down: true }, false);
-    this.#tell(this.#now && !editor ? `${explain(err)} ${describeAge(this.#asOf)}` : explain(err));
+    this.#tell(explain(err));
   }
 
-  #tell(problem) {
+  // Shows the failure of a read, or else that the node is silent. The style sheet then dims the content, and hides the buttons that
+  // write. So a short silence ends neither a half-typed name nor the planning of an undo.
+  #tell(failure) {
+    this.#failure = failure;
+    const why = failure || describeSilence();
+    const problem = why && this.#now && !this.#body.querySelector(".editor") ? `${why} ${describeAge(this.#asOf)}` : why;
     if (this.#problem.textContent !== problem) this.#problem.textContent = problem;
-    this.#element.classList.toggle("failed", problem !== "");
+    this.#keepFocus(() => this.#element.classList.toggle("failed", problem !== ""));
   }
 
   // The first rows of a history can show that a deleted path was a file.

@@ -91,7 +91,7 @@ export class History {
     for (const row of this.#rows) {
       const { change, older } = row;
       const isPresent = row === current && (change.del ? !now.rev : change.rev === now.rev);
-      const works = isPresent ? this.#on.undo && !change.ofSession && !row.isBelowGap && !isSame(preview(change), older && preview(older)) : !change.del && !isSame(preview(change), now);
+      const works = isPresent ? this.#on.undo && !change.ofSession && !row.isBelowGap && !isSame(preview(change), older && preview(older)) : !change.del && !change.ofSession && !isSame(preview(change), now);
       const label = !isWritable || now.past || !works ? "" : isPresent ? "Undo this change" : "Restore";
       row.element.ariaCurrent = row === current;
       if (row.action.textContent !== label) row.action.replaceChildren(label && button(label, () => (isPresent ? this.#on.undo : this.#on.restore)(change)));

@@ -3,7 +3,6 @@
 import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
 import { kindOf, lacksQuorum, LOGIN_REFUSED, NO_ANSWER, NO_QUORUM } from "./failure.js";
 import { localize } from "./moment.js";
-import { checkPath } from "./path.js";
 import { textOf } from "./text.js";
 import { lifetimeOf } from "./timeleft.js";
 
@@ -17,6 +16,15 @@ export function place(path) {
   return `files${names.map(encodeURIComponent).join("/")}`;
 }
 
+/**
+ * Throws the node's error BAD_PATH, with the cause, if no file can have a path.
+ * @param {string} path
+ * @param {AbortSignal} signal
+ */
+export async function checkPath(path, signal = AbortSignal.timeout(PATIENCE)) {
+  await request("GET", "access", { query: { path }, signal });
+}
+
 /** @typedef {{rev: number, asOf: number, bytes?: Uint8Array, text?: string | null, entries?: object[]} & Record<string, unknown>} Content */
 
 // Reads a path: { rev, bytes, text, lifetime, time, by, ofSession } for a file, where text is null if it is binary; { entries } for a directory,
@@ -25,10 +33,10 @@ export function place(path) {
 // has read is at least of revision asOf, which is a further field of the result.
 /** @type {(path: string, more?: {rev?: number, local?: boolean, signal?: AbortSignal}) => Promise<Content>} */
 export async function read(path, { rev = 0, local = false, signal } = {}) {
-  checkPath(path); // the search below would take "*" and "?" for wildcards
   const patience = AbortSignal.timeout(PATIENCE);
   signal = signal ? AbortSignal.any([signal, patience]) : patience;
   const query = { at: rev, local: local && !rev ? 1 : 0 };
+  if (/[*?]/.test(path)) await checkPath(path, signal); // the search below would take it for a glob
   // Search for the path before requesting it, because browsers log "not found" as an error of the page.
   const { files: [first], rev: asOf } = path === "/" ? { files: [] } : await getJSON("walk", { glob: path, limit: 1, ...query }, signal);
   const file = first?.path === path ? first : undefined; // a directory gives its first file

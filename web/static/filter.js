@@ -44,8 +44,10 @@ export function etcdKeyOf(path) {
 
 // The test of testOf in any letter case. A file of etcd's clients also passes by its key.
 export function caselessTestOf(filter) {
-  const passes = testOf(filter.normalize("NFC").toUpperCase());
-  return passes && ((path) => passes(path.toUpperCase()) || (path.startsWith(ETCD_DIR) && passes(etcdKeyOf(path).toUpperCase())));
+  const typed = filter.normalize("NFC");
+  const [exact, upper] = [testOf(typed), testOf(typed.toUpperCase())];
+  const passes = (text) => upper(text.toUpperCase()) || (typed.includes("?") && exact(text)); // "ß" is two characters in upper case
+  return exact && ((path) => passes(path) || (path.startsWith(ETCD_DIR) && passes(etcdKeyOf(path))));
 }
 
 // The text that a filter looks for in values, or "" if it is a glob from the root. Other wildcards can be part of a value, as
@@ -70,8 +72,8 @@ export function matches(glob, path) {
       star = { g, p };
       if (g - from > 1) [star, stars] = [null, star];
     } else if (p < path.length && (glob[g] === path[p] || (glob[g] === "?" && path[p] !== "/"))) {
+      p += glob[g] === "?" && path.codePointAt(p) > 0xffff ? 2 : 1; // such a character has two code units
       g++;
-      p++;
     } else {
       if (star && path[star.p] === "/") star = null;
       const last = star ?? stars;

@@ -2,13 +2,13 @@
 
 import { getJSON } from "./api.js";
 import { globOf, testOf } from "./filter.js";
-import { checkPath } from "./path.js";
 
 // The pulses that each node writes every second.
 const PULSES = "/ctl/node/*/applied";
 
 // Whether clients decide what a file says, as the parameter "clients" of /v1/changes means it. The other files are
-// renewals, reports and links.
+// renewals, reports and links. The page applies this rule to the files of its stream, to decide what flashes and when to ask
+// again. The node selects what a list shows.
 export const isClientsFile = (path) => !/^\/ctl(\/|$)/.test(path) || /^\/ctl\/((user|quota|cal|drained)\/|(lease|recovery\/durable)$)/.test(path);
 
 // The changes that a filter stands for: { glob, clients, has }. They are those of clients, unless the filter asks for the
@@ -54,7 +54,6 @@ export async function changeAt(rev, signal) {
 // the request is repeated until it finds one or the log ends. With journal it goes on in the node's journal, whose gaps are
 // in the field missing. text is that of searchOf. The requests also end at the revision known, up to which the caller has the log.
 export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false, text = "", known = 0 } = {}, signal) {
-  checkPath(glob.replace(/[*?]/g, "x"));
   const except = /[*?]/.test(glob) ? undefined : `${glob}/**`; // a path means the file, even if a directory has replaced it
   const missing = [];
   for (let rev; ; ) {

@@ -1,9 +1,9 @@
 // The forms for the path of a new file.
 
 import { button } from "./button.js";
-import { explain } from "./files.js";
+import { checkPath, explain } from "./files.js";
 import { element } from "./line.js";
-import { checkPath, resolvePath } from "./path.js";
+import { resolvePath } from "./path.js";
 
 let forms = 0; // the number of forms so far, for their ids
 
@@ -22,15 +22,13 @@ export function newFile(dir, create) {
   problem.role = "alert";
   form.append(label, name, submit, problem);
   name.addEventListener("input", () => problem.replaceChildren());
-  form.addEventListener("submit", (e) => {
+  form.addEventListener("submit", async (e) => {
     e.preventDefault();
-    const path = resolvePath(dir === "/" ? dir : `${dir}/`, name.value);
-    try {
-      checkPath(path);
-      problem.textContent = path === "/" ? "The file needs a name." : "";
-    } catch (err) {
-      problem.textContent = explain(err);
-    }
+    const typed = name.value;
+    const path = resolvePath(dir === "/" ? dir : `${dir}/`, typed);
+    const refusal = path === "/" ? "The file needs a name." : await checkPath(path).then(() => "", explain);
+    if (name.value !== typed || !form.checkVisibility()) return; // the user has gone on meanwhile
+    problem.textContent = refusal;
     if (problem.textContent) name.focus();
     else create(path);
   });

@@ -1,7 +1,7 @@
 // Data that a view keeps asking the node for, together with what is known about its freshness.
 
 import { request } from "./api.js";
-import { describeAge, explainRead, isRefusal, RETRY } from "./failure.js";
+import { describeAge, describeSilence, explainRead, isRefusal, RETRY } from "./failure.js";
 import { Latest } from "./latest.js";
 
 const REST = 300; // ms between an answer and the next request, at least
@@ -14,9 +14,9 @@ export class Reading {
   /** @type {any} null before the first answer, and once the user may no longer see it */
   answer = null;
   asOf = 0; // when the answer arrived, in ms
-  problem = ""; // why the latest request has failed
   isCutOff = false; // whether the node has said that it may lag behind its cluster
 
+  #failure = ""; // why the latest request has failed
   #settled = 0; // when the latest request ended, in ms; Infinity while one is open
   #latest = new Latest(REST, (/** @type {AbortSignal} */ signal) => this.#read(signal));
   #what;
@@ -37,6 +37,11 @@ export class Reading {
     this.#draw = draw;
   }
 
+  /** Why the answer may be old, or is missing; "" if it is current. */
+  get problem() {
+    return this.#failure || describeSilence();
+  }
+
   /**
    * Asks soon, and again until the answer has some changes.
    * @param {{rev?: number}[]} [changes]
@@ -50,13 +55,13 @@ export class Reading {
    * @param {number} ms
    */
   refreshAfter(ms) {
-    if (Date.now() - this.#settled >= (this.problem ? Math.min(ms, RETRY) : ms)) this.soon();
+    if (Date.now() - this.#settled >= (this.#failure ? Math.min(ms, RETRY) : ms)) this.soon();
   }
 
   /** Ends the requests, and forgets the answer. */
   stop() {
     this.#latest.stop();
-    [this.answer, this.problem, this.isCutOff] = [null, "", false];
+    [this.answer, this.#failure, this.isCutOff] = [null, "", false];
   }
 
   /**
@@ -73,16 +78,16 @@ export class Reading {
       const response = await request("GET", this.#route, { query: { ...this.#query(), local: 1 }, signal: patient });
       const answer = await response.json();
       signal.throwIfAborted();
-      [this.answer, this.asOf, this.problem, this.isCutOff] = [answer, Date.now(), "", response.headers.has("Doozer-Sick")];
+      [this.answer, this.asOf, this.#failure, this.isCutOff] = [answer, Date.now(), "", response.headers.has("Doozer-Sick")];
     } catch (err) {
       signal.throwIfAborted();
-      [this.problem, this.isCutOff] = [explainRead(err, this.#what), false];
+      [this.#failure, this.isCutOff] = [explainRead(err, this.#what), false];
       if (isRefusal(err)) this.answer = null;
     }
     this.#settled = Date.now();
     this.#draw();
-    await new Promise((resolve) => setTimeout(resolve, this.problem ? RETRY : Math.min(3 * (Date.now() - began), RETRY)));
-    return this.problem ? undefined : this.answer?.rev;
+    await new Promise((resolve) => setTimeout(resolve, this.#failure ? RETRY : Math.min(3 * (Date.now() - began), RETRY)));
+    return this.#failure ? undefined : this.answer?.rev;
   }
 }
 

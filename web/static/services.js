@@ -1,6 +1,7 @@
 // The view of services, locks and sessions. The node lists them all, and the stream tells when to ask again.
 
 import { drainButtons } from "./drain.js";
+import { followSilence } from "./failure.js";
 import { FilterField } from "./filterfield.js";
 import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
 import { element } from "./line.js";
@@ -61,6 +62,7 @@ export class ServicesView {
     this.#problem.role = "alert";
     target.append(this.#field.element, this.#outcome, this.#problem, this.#summary, this.#gone.above, ...this.#services.elements, this.#gone.below);
     target.append(...this.#locks.elements, this.#notice, ...this.#sessions.elements);
+    followSilence(() => this.#filter !== null && this.#drawInstances()); // the next tick draws the sessions
   }
 
   show({ filter }) {

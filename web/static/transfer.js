@@ -5,7 +5,7 @@ import { button } from "./button.js";
 import { openDialog, warningsOf } from "./confirm.js";
 import { explain, explainWrite, read } from "./files.js";
 import { element } from "./line.js";
-import { checkPath, resolvePath } from "./path.js";
+import { resolvePath } from "./path.js";
 import { difference } from "./shown.js";
 import { commit, some, statesOf, willExpire } from "./undo.js";
 import { plural } from "./value.js";
@@ -66,7 +66,6 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
    */
   async function showPlan(signal, exposure) {
     const target = resolvePath(dir, field.value.trim());
-    checkPath(target.replace(/([^/])\/$/, "$1")); // a final slash means "into this directory"
     const query = { from, to: target, move: Number(verb !== "Copy"), expose: Number(exposure !== "") };
     /** @type {Plan} */
     const plan = await (await request("GET", "transfer-plan", { query, signal, mayPrompt: true })).json(); // it needs a login that writes

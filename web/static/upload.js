@@ -54,7 +54,7 @@ export async function confirmUpload(path, file, reason) {
       reason,
     });
     return agrees ? { bytes, rev: now.rev } : "";
-  } catch (err) {
-    return `${path}: ${explain(err)} Nothing was written.`;
+  } catch (/** @type {any} */ err) {
+    return `${err.error === "BAD_PATH" ? "" : `${path}: `}${explain(err)} Nothing was written.`; // that error names the path
   }
 }

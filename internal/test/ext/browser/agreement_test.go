@@ -41,13 +41,18 @@ const tableLines = `(() => {
   ].join("\n");
 })()`
 
-// listWith runs "doozer <verb> -o json" with a login, and returns the objects that it prints.
-func listWith[T any](t *testing.T, login testcluster.Login, verb string) (list []T) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "doozer", verb, "-o", "json")
+// commandAs returns a command that runs doozer with a login.
+func commandAs(t *testing.T, login testcluster.Login, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), "doozer", args...)
 	cmd.Env = append(os.Environ(), login.Env()...)
-	out, err := cmd.Output()
-	assert.Equal(t, nil, err, verb)
+	return cmd
+}
+
+// listWith runs "doozer <verb> -o json" with a login, and returns the objects that it prints.
+func listWith[T any](t *testing.T, login testcluster.Login, verb string, args ...string) (list []T) {
+	t.Helper()
+	out, err := commandAs(t, login, append([]string{verb, "-o", "json"}, args...)...).Output()
+	assert.Equal(t, nil, err, verb, args)
 	for line := range strings.Lines(string(out)) {
 		var one T
 		assert.Equal(t, nil, json.Unmarshal([]byte(line), &one), line)
@@ -139,7 +144,7 @@ func linesOfDoozer(t *testing.T, login testcluster.Login) string {
 	return strings.Join(slices.Concat(totals, instances, rows), "\n")
 }
 
-// changeAtRandom makes one random change of a lock or a service. The user of dailyWork cannot read /billing.
+// changeAtRandom makes one random change of a lock or a service. The user cannot read /billing.
 // No TTL ends during a test, and no session does.
 func changeAtRandom(ctx context.Context, db *client.Client, rng *rand.Rand) error {
 	pick := func(choices ...string) string { return choices[rng.IntN(len(choices))] }
@@ -184,25 +189,76 @@ func changeAtRandom(ctx context.Context, db *client.Client, rng *rand.Rand) erro
 	return err
 }
 
-// Each table of the view Services says what doozer says, to an administrator and to a user with rules.
+// agreement is a cluster whose pages a test compares with the output of doozer.
+type agreement struct {
+	*dailyWork
+	rng *rand.Rand
+	all *client.Client // of the administrator
+}
+
+// compare opens a view for both users. In each round it calls change, and waits until the expression lines has the
+// text that doozer gives to the same user.
+func (a *agreement) compare(view string, rounds int, change func(), lines string, want func(*testing.T, testcluster.Login) string) {
+	a.t.Helper()
+	a.admin.visit(view)
+	a.user.visit(view)
+	for range rounds {
+		change()
+		a.admin.untilAgrees(lines, func() string { return want(a.t, a.Admin) })
+		a.user.untilAgrees(lines, func() string { return want(a.t, a.User) })
+	}
+}
+
+// untilAgrees waits until an expression has the result of want, which can change meanwhile.
+func (b *tab) untilAgrees(expr string, want func() string) {
+	b.t.Helper()
+	for deadline := time.Now().Add(patience); ; {
+		wanted, got, err := want(), any(nil), error(nil)
+		for range 25 {
+			if got, err = b.tryEval(expr); got == wanted {
+				return
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+		if time.Now().After(deadline) {
+			b.t.Fatalf("the page has (error: %v):\n%v\ndoozer has:\n%s", err, got, wanted)
+		}
+	}
+}
+
+func (a *agreement) changeServices() {
+	for range 8 {
+		assert.Equal(a.t, nil, changeAtRandom(a.t.Context(), a.all, a.rng))
+	}
+}
+
+// Each table says what doozer says, to an administrator and to a user with rules.
 func TestBrowserAgreesWithDoozer(t *testing.T) {
 	t.Parallel()
-	d := startDailyWork(t)
+	findChromium(t)
+	d := &dailyWork{t: t, Cluster: testcluster.ForTest(t, testcluster.Config{
+		Members: 3, Spares: 1, Rights: []string{"write /app/**", "write /services/**"},
+	})}
 	db, err := d.Admin.Dial(t.Context())
 	assert.Equal(t, nil, err)
 	defer db.Close()
+	a := &agreement{d, modeltest.Rand(t).Rand, db}
 	d.admin, d.user = d.logIn("any:"+d.Admin.Secret, 1280), d.logIn(d.User.Secret, 390)
-	d.admin.visit("#services")
-	d.user.visit("#services")
-
-	rng := modeltest.Rand(t).Rand
-	for range 10 {
-		for range 8 {
-			assert.Equal(t, nil, changeAtRandom(t.Context(), db, rng))
-		}
-		d.admin.until(tableLines, linesOfDoozer(t, d.Admin))
-		d.user.until(tableLines, linesOfDoozer(t, d.User))
+	for _, b := range []*tab{d.admin, d.user} {
+		b.until(treeLines, "0 files") // a tree that begins small stays unfolded
 	}
+
+	a.compare("#services", 10, a.changeServices, tableLines, linesOfDoozer)
 	d.admin.endStep("random")
 	d.user.endStep("random")
+
+	d.admin.resize(1280, 6000) // the tree and Changes have only the rows that are in sight
+	d.user.resize(390, 6000)
+	from, err := db.Rev(t.Context())
+	assert.Equal(t, nil, err)
+	a.compare("#/", 3, a.changeFiles, treeLines, filesOfDoozer)
+	a.runRareCommands()
+	a.compare("#changes", 3, a.changeFiles, changeLines(from), commandsOfDoozer(from))
+	a.compareClients()
+	a.compareNodes()
 }

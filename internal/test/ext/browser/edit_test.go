@@ -77,17 +77,18 @@ func TestBrowserEdits(t *testing.T) {
 	b.visit("#/")
 	b.press("New file")
 	b.typed("dialog input", "top new\r")
-	b.untilSays("dialog .message", "it has a space. Names can have letters")
+	b.untilSays("dialog .message", `"/top new": a name cannot have the character ' '`)
 	b.endStep("invalid")
 	b.typed("dialog input", "top/new\r")
 	b.until("location.hash", "#/top/new")
 	b.typed(field, "t")
 	b.press("New file") // the same name again: the typed text is still there
 	b.typed("dialog input", "/top/new\r")
+	b.until(text("dialog"), "none")
 	b.press("Save")
 	b.until(text("#file .facts"), "revision 9, 1 B")
 	assert.Equal(t, "9 t", w.value("/top/new"))
-	b.assertClean(url)
+	b.assertClean(url, "400 (Bad Request)")
 }
 
 // The page writes and reads files whose names are escaped in addresses.

@@ -1,9 +1,11 @@
 package browser
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/web"
 )
@@ -67,6 +70,60 @@ func TestBrowserTellsWhyViewsAreMissing(t *testing.T) {
 			fault.Store(nil)
 			b.until(hasContent, true)
 			b.until(text(problem)+`.includes("login")`, false)
+		})
+	}
+}
+
+// A node that hangs ends no request. Each view follows the banner, and does not wait for its own time limit.
+func TestBrowserNoticesNodeThatHangs(t *testing.T) {
+	t.Parallel()
+	for _, v := range []struct{ name, hash, id, content, writes string }{
+		{"file", "#/d/a", "#file", ".text", "#file > :not(header) button"},
+		{"directory", "#/d", "#file", ".body p", "#file > :not(header) button"},
+		{"changes", "#changes", "#changes", ".name", "#changes .back button"},
+		{"services", "#services", "#services", "td.address", "#services td button"},
+	} {
+		t.Run(v.name, func(t *testing.T) {
+			t.Parallel()
+			w := newWriter(t)
+			w.set("/d/a", "1")
+			w.set("/d/a", "2")
+			w.enqueue("/lock", "S")
+			w.set("/services/web/a", "10.0.0.1:80")
+			w.set(ctl.Links+"/services/web/a", "S")
+			s, err := web.New(web.Config{Store: w.Store, Node: lone{w}})
+			assert.Equal(t, nil, err)
+			var resumed atomic.Pointer[chan struct{}] // the node hangs until this is closed
+			ts := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+				if wait := resumed.Load(); wait != nil {
+					<-(*wait)
+				}
+				s.ServeHTTP(out, r)
+			}))
+			t.Cleanup(func() { ts.CloseClientConnections(); ts.Close() })
+			hasWrites := fmt.Sprintf(`[...document.querySelectorAll(%q)].some((el) => el.checkVisibility({ visibilityProperty: true }))`, v.writes)
+			isDimmed := fmt.Sprintf(`(function isDimmed(el) {
+			  return el !== null && (getComputedStyle(el).opacity < 1 || isDimmed(el.parentElement));
+			})(document.querySelector(%q))`, v.id+" "+v.content)
+			saysOld := text(v.id+" .asof") + `.startsWith("This node does not answer. The page shows the last state")`
+			all := "[" + hasWrites + ", " + isDimmed + ", " + saysOld + "]"
+
+			b := browse(t, ts.URL+"/"+v.hash)
+			b.resize(1280, 720)
+			b.until(all, []any{true, false, false})
+			// Only the banner's time limit remains, so that no other one can make the test pass.
+			b.eval(`{
+			  const usual = AbortSignal.timeout.bind(AbortSignal);
+			  AbortSignal.timeout = (ms) => usual(ms <= 3000 ? ms : 1e9);
+			}`)
+			resumed.Store(new(make(chan struct{})))
+			resume := sync.OnceFunc(func() { close(*resumed.Load()) })
+			defer resume()
+			b.until(all, []any{false, true, true})
+			b.until(`getComputedStyle(document.querySelector("#tree .list")).opacity < 1 || document.querySelector("#tree").hidden`, true)
+			b.endStep("hangs-" + v.name)
+			resume()
+			b.until(all, []any{true, false, false})
 		})
 	}
 }

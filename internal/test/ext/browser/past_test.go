@@ -68,6 +68,26 @@ func TestBrowserRestoresTTL(t *testing.T) {
 	assert.Equal(t, "6 meanwhile", w.value(path))
 }
 
+// No undo brings back the file of a session: its plan deletes the present file instead.
+func TestBrowserRestoresNoFileOfSession(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set(ctl.Format, "1")
+	w.set(ctl.Sessions+"/S", fmt.Sprint(time.Now().Add(time.Hour).UnixNano()))
+	w.apply(store.EncodeTxn([]store.Step{
+		{Kind: store.Set, Path: "/a", Value: []byte("owned"), Rev: store.Clobber},
+		{Kind: store.Set, Path: ctl.Links + "/a", Value: []byte("S"), Rev: store.Clobber},
+	}))
+	w.apply(store.EncodeTxn([]store.Step{{Kind: store.Del, Path: "/a", Rev: store.Clobber}, {Kind: store.Del, Path: ctl.Links + "/a", Rev: store.Clobber}}))
+	w.set("/a", "lasting")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b.until(rowActions, []any{"5 Undo this change", "4 ", "3 "})
+
+	// A row from the journal can lack the mark of its session, and then has the button.
+	b.until(`import("/static/restore.js").then(({ confirmRestore }) => confirmRestore("/a", { rev: 3 })).catch((err) => err.message)`,
+		"That value belonged to a session, and cannot be restored.")
+}
+
 // The root, and a directory that is newer than the selected revision, can return to that revision.
 func TestBrowserUndoesRootAndNewDirectory(t *testing.T) {
 	t.Parallel()

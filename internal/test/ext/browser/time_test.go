@@ -284,25 +284,6 @@ func TestBrowserLogsChangesOfClients(t *testing.T) {
 	b.assertClean(url)
 }
 
-// The page and the node agree on which files are those of clients.
-func TestPageKnowsFilesOfClients(t *testing.T) {
-	t.Parallel()
-	w := newWriter(t)
-	w.set("/ctl/format", "1") // for the name of a group
-	for _, path := range []string{
-		"/a", "/ctlx", "/b/ctl/sess", "/ctl/lease", "/ctl/lease-history", "/ctl/quota/a", "/ctl/user/@a", "/ctl/cal/0",
-		"/ctl/recovery/durable", "/ctl/recovery/saved/a", "/ctl/sess/a", "/ctl/link/a", "/ctl/unhealthy/a", "/ctl/served",
-	} {
-		w.set(path, "")
-	}
-	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}}))
-	want := "/ctl/recovery/durable /ctl/cal/0 /ctl/user/@a /ctl/quota/a /ctl/lease /b/ctl/sess /ctlx /a"
-	b.until(`import("/static/log.js").then(async ({ changesOf, isClientsFile }) => {
-	  const paths = async (clients) => (await changesOf("/**", { limit: 99, clients })).changes.map(({ path }) => path);
-	  return [await paths(true), (await paths(false)).filter(isClientsFile)].map((all) => all.join(" "));
-	})`, []any{want, want})
-}
-
 // However fast the store changes, the page sends only a few requests a second, and shows a limited
 // number of lines.
 func TestBrowserLogsStorm(t *testing.T) {

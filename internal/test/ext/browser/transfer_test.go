@@ -77,9 +77,9 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 	b.visit("#/app/prod/db")
 	b.press("Rename")
 	for to, why := range map[string]string{
-		"a#":      "it has the character “#”. Names can have letters",
-		"a\u2013": "it has the character “\u2013” (U+2013).",
-		"a//b":    "it has two slashes in a row.",
+		"a#":      "a name cannot have the character '#'",
+		"a\u2013": "has the character U+2013",
+		"a//b":    "a name cannot be empty",
 		"a\u0430": "mixes Latin and Cyrillic letters",
 	} {
 		preview(to)
@@ -168,10 +168,10 @@ func TestBrowserUploads(t *testing.T) {
 	b.upload("large", fmt.Sprintf("new Uint8Array(%d)", store.MaxValue+1))
 	b.untilSays("#file .notice", "the limit of a value")
 	b.upload("a (1).txt", `""`)
-	b.until(text("#file .notice"), "/app/a (1).txt: This path is invalid: it has a space. "+
-		"Names can have letters, digits and the characters . - _ : @ % + and comma. Nothing was written.")
+	b.until(text("#file .notice"), `This path is invalid: "/app/a (1).txt": `+
+		"a name cannot have the character ' ', so escape it, such as by %20. Nothing was written.")
 	b.upload("?.json", `""`) // as a glob, it would match a file
-	b.untilSays("#file .notice", "it has the character “?”.")
+	b.untilSays("#file .notice", "only a glob can have the character '?'.")
 	b.upload("key.der", "new Uint8Array([0, 255, 13, 10])")
 	b.press("Upload the file")
 	b.until(text("#file .notice"), "Uploaded key.der to /app/key.der.")

@@ -77,7 +77,7 @@ function summarize({ changes, count, deleted, dir, move }, isPart, isFiltered) {
   if (drainMarks.length > 0) return drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
   /** @param {number} n */
   const files = (n) => `${isPart ? "at least " : ""}${plural(n, isFiltered ? "matching file" : "file")}`;
-  // A move does not write a target that has the value already, and a filter can hide either path of a file.
+  // A filter, or the rules of the user, can hide either path of a moved file.
   if (move) return `${files(Math.max(deleted, count - deleted))} from ${move.from} to ${move.to}`;
   return `${files(count)} in ${dir}${deleted ? `, ${deleted.toLocaleString("en")} deleted` : ""}`;
 }

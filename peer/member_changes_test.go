@@ -38,6 +38,8 @@ func TestRefuseClients(t *testing.T) {
 		r.node.life.advance(phaseRefusing)
 		assert.T(t, errors.Is(write("/a", "1"), api.ErrReadonly))
 		assert.T(t, errors.Is(write(ctl.Dir+"/a", "1"), api.ErrReadonly))
+		assert.T(t, errors.Is(write(ctl.Lease, "1s"), api.ErrReadonly))
+		assert.T(t, errors.Is(write(ctl.Journals, "J1"), api.ErrReadonly))
 		_, err = r.node.WriteChecked(t.Context(), mustSet(t, "/a", "1"))
 		assert.T(t, errors.Is(err, api.ErrReadonly), err)
 		_, err = r.node.WriteChecked(t.Context(), mustSet(t, ctl.Journals, "J1"))

@@ -182,6 +182,9 @@ func (n *node) changeMembers(p *api.Proposal) (rev int64, err error) {
 		steps, _ := store.DecodeSteps(mutation)
 		p.ID.FirstStep, p.ID.EndStep = p.Guarded.Checks(), uint16(len(steps))
 		rev, err = n.members.ChangeMembers(n.life.ctx, mutation, func(ctx context.Context, checked []byte) (int64, error) {
+			if err := n.refuseBeforeEnd(p); err != nil { // the node may have begun to exit meanwhile
+				return 0, err
+			}
 			return n.writeFrom(ctx, afterMemberGate, checked, p.ID)
 		})
 		next, denied := p.Guarded.Again(n.st.View(), err)

@@ -1,4 +1,4 @@
-// What can run out in a cluster: the room of the store and of quotas, and the time of certificates.
+// Shows how full the store and the quotas are, and when the certificates expire.
 
 import { element } from "./line.js";
 import { Table } from "./table.js";

@@ -138,7 +138,7 @@ export async function commitTransfer({ verb, from, reason }, plan) {
 }
 
 /**
- * Says which file has made a plan fail, and who has written it.
+ * Names the file that has made a plan fail, and that file's author.
  * @param {Plan} plan
  * @param {string} detail of the error, which begins with the number of the step
  * @returns {Promise<string>}

@@ -16,8 +16,8 @@ export const explainUndo = (err) => (err instanceof Refusal ? err.message : expl
 // The revision of a move, if the node has refused a plan because it would only delete the moved files; else 0.
 export const refusedMove = (err) => err.move ?? 0;
 
-// Asks how to bring back a file, or all files below a directory, to what they were at revision to; or how to take back
-// the command with the revision change. Without both, the node chooses the last command. Returns the whole answer of
+// Requests the plan of an undo. With the argument to, the plan restores a file or a directory to its state at that revision.
+// With change, it reverts the command at that revision. With neither, the node chooses the last command. Returns the whole answer of
 // /v1/undo-plan with path and change, and in writes the step that sets or deletes each file.
 export async function planUndo({ path, to = 0, change = 0 }, signal) {
   const plan = await getJSON("undo-plan", { path, to, change }, signal).catch((err) => {

@@ -29,7 +29,7 @@ const (
 	floodAttempts  = 10_000
 )
 
-// flood is one kind of thing that a user who may write /app/** can create. doc/limits.md lists the same.
+// flood is one kind of thing that a user who may write /app/** can create. doc/dev/design.md lists the same.
 type flood struct {
 	name string
 	// create makes the thing with the given name, which is new in each call.

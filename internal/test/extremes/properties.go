@@ -24,7 +24,7 @@ const (
 	stepsPerDeleted = 100      // for each byte by which the tree shrinks: a short request can delete many files
 )
 
-// The measure of sizes, from doc/limits.md.
+// The measure of sizes, from doc/limits.md and doc/dev/design.md.
 const (
 	entryBytes   = 150 // for each file and directory
 	freeMetadata = 128

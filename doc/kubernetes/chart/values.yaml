@@ -83,7 +83,7 @@ etcd:
     resources:
       requests: {cpu: 100m, memory: 256Mi}
 
-# Each node's data directory, which needs about twice the size of the tree, plus 2 GB. Immutable after the installation.
+# Each node's data directory, which needs 8/3 times the size of the tree, plus 2 GB. Immutable after the installation.
 persistence:
   size: 10Gi
   storageClass: ""  # the default class

@@ -1,5 +1,5 @@
 // Package audit writes the log lines about failed logins, refused requests, and changes of users
-// and members. All ports use it, so the lines have the same fields. doc/security.md lists them.
+// and members. All ports use it, so the lines have the same fields. doc/security-reference.md lists them.
 //
 // No function here logs a secret or the value of a user's file. Failed logins and handshakes share one
 // rate limit, refused requests have a second, and changes a third. The first two also limit each client.

@@ -58,6 +58,7 @@ func Moved() map[string]string {
 		"hacking.md#find-the-code-for-a-change": "dev/code.md",
 		"hacking.md#release":                    "dev/release.md",
 
+		"bench.md#python-and-typescript":    "dev/bench-appendix.md#calls-in-python-and-typescript",
 		"guarantees.md#the-times-of-a-lock": "sessions.md#lock-failover",
 		"guide-election.md#failures":        "etcd.md#when-a-server-fails",
 		"mirrors.md#file-format":            "proto.md#a-mirrors-saved-copy",
@@ -77,6 +78,7 @@ func Moved() map[string]string {
 		the-model-of-recovery real-processes etcds-api etcds-checker fuzzing`)
 	moveSections("hacking.md", "dev/benchmarks.md", "compare-two-builds publish-benchmarks")
 	moveSections("hacking.md", "dev/ci.md", "tools linters")
+	moveSections("bench.md", "dev/bench-appendix.md", "at-rest the-calls-of-etcds-programs zones-and-regions")
 	moveSections("by-hand.md", "proto.md", "find-a-cluster-by-its-name")
 	moveSections("proto.md", "dev/libraries.md", `locks-and-elections semaphores drained-instances failover
 		when-to-change-nodes late-answers large-fleets`)

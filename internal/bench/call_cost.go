@@ -187,6 +187,3 @@ func (p libraryProgram) measure(ctx context.Context, dir string, add record) err
 	}
 	return nil
 }
-
-// librariesSummary is the whole table.
-func (p published) librariesSummary() string { return p.wholeSummary(librariesSection) }

@@ -70,9 +70,11 @@ func TestSickSummary(t *testing.T) {
 	}
 	figures := newSickTable(b.sickColumns(3))
 	figures.addRound(stalls, cells[0])
+	figures.losses.note = describeLateness(time.Second, time.Second)
 	parts := []*table{figures.pinned, figures.programs, figures.losses}
 	page, _, chart := publishInCopy(t, sickSection, &table{parts: parts})
 	require.Contains(t, page, stalls.label+" | 4 / 5 / 6 | 1 / 2 / 3 | 0 / 1 / 2 | 9 / 8 / 7 |\n")
+	require.Contains(t, page, busyWarning)
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
 }
 
@@ -100,16 +102,13 @@ func TestFailoverSummary(t *testing.T) {
 	require.Contains(t, readme, "the leader), ms | 100 | 98 |\n")
 }
 
-func TestRegionsSummary(t *testing.T) {
+func TestChartHasRegions(t *testing.T) {
 	figures, doozer := new(table), spreadDoozer{build{name: doozerColumn}}
 	for i, on := range []*topology{zones, continent, world} {
 		round := regionRound{evenSpread(on, doozer, time.Duration(1+i)*ms), evenSpread(on, spreadEtcd{}, 9*ms)}
 		figures.parts = append(figures.parts, regionTable(round))
 	}
-	figures.parts[1].note = describeLateness(time.Second, time.Second)
-	page, _, chart := publishInCopy(t, regionsSection, figures)
-	assert.Equal(t, 9, strings.Count(page, " | 1 / 9 | 2 / 9 | 3 / 9 |\n"), page)
-	require.Contains(t, page, busyWarning)
+	_, _, chart := publishInCopy(t, regionsSection, figures)
 	assert.Equal(t, 3, strings.Count(chart, ">4.5×<"))
 }
 

@@ -268,33 +268,3 @@ func (c restCase) addFigures(add record, before, after restSample, memory int64)
 	add(c.row(dirtiedFigure), float64(after.servers.dirtied-before.servers.dirtied)/1e3/seconds)
 	add(c.row(memoryFigure), float64(memory)/1e6)
 }
-
-// restSummary has a row for each case, and a sentence about the first calls.
-func (p published) restSummary() string {
-	if p.between(restSection) == "" {
-		return notMeasured
-	}
-	text := formatHeader(append([]string{"Doozer / etcd"}, restFigures()...)...)
-	for _, c := range restCases() {
-		cells := []string{c.label}
-		for _, figure := range restFigures() {
-			cell := "-"
-			if row := p.findRow(restSection, restTitle, c.row(figure)); len(row) > 0 {
-				cell = row.figures(doozerColumn, etcdColumn)
-			}
-			cells = append(cells, cell)
-		}
-		text += formatRow(cells...)
-	}
-	slowest := func(isFrozen bool, column string) string {
-		figure := func(k kind) float64 {
-			return p.findRow(restSection, firstCallsTitle, firstCallRow(k, isFrozen)).number(column)
-		}
-		return formatFigure(max(figure(writes), figure(reads)))
-	}
-	return text + fmt.Sprintf("\nAfter a minute of rest, the first read or write takes up to %s ms, and %s ms in etcd. "+
-		"If a member has just frozen, it takes up to %s ms. etcd then needs %s ms for a non-leader, and %s ms for its leader.\n",
-		slowest(false, doozerColumn), slowest(false, failedFollower),
-		slowest(true, doozerColumn), slowest(true, failedFollower), slowest(true, failedLeader)) +
-		p.summaryFooter(restSection)
-}

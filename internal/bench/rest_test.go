@@ -33,19 +33,6 @@ func restTestTable() *table {
 	return costs
 }
 
-func TestRestSummary(t *testing.T) {
-	columns, calls := (&bench{build: build{name: doozerColumn}}).planFirstCalls()
-	first := &table{columns: append([]string{firstCallsTitle}, columns...)}
-	for i, c := range calls {
-		first.add(firstCallRow(c.kind, c.frozen != noneFrozen), c.column, float64(1+i))
-	}
-	page, _, _ := publishInCopy(t, restSection, &table{parts: []*table{restTestTable(), first}})
-	require.Contains(t, page, formatRow(restAlone.label, "30 / 50", "-", "100 / 100", "5 / 5", "90 / 55"))
-	require.Contains(t, page, formatRow(restPython.label, "75 / -", "200 / -", "100 / -", "5 / -", "140 / -"))
-	require.Contains(t, page, "up to 3 ms, and 4 ms in etcd. If a member has just frozen, it takes up to 8 ms. "+
-		"etcd then needs 9 ms for a non-leader, and 10 ms for its leader.")
-}
-
 func TestRestTableComparesPythonWithTypeScript(t *testing.T) {
 	verdicts := restTestTable().checkGoals()
 	for _, want := range []string{

@@ -32,13 +32,9 @@ func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, secureSection, published.secureSummary},
 		{b.out, valuesSection, published.valuesSummary},
-		{b.out, etcdCallsSection, published.etcdCallsSummary},
-		{b.out, restSection, published.restSummary},
-		{b.out, librariesSection, published.librariesSummary},
 		{b.out, failoverSection, published.failoverSummary},
 		{b.out, starvedSection, published.starvedSummary},
 		{b.out, sickSection, published.sickSummary},
-		{b.out, regionsSection, published.regionsSummary},
 		{b.readme, "figures", published.headline},
 	}, func(s summary) bool { return s.page == "" })
 }
@@ -87,23 +83,6 @@ func (p published) valuesSummary() string {
 		text += formatRow(g.row, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
 	return text + p.summaryFooter(valuesSection)
-}
-
-// etcdCallsSummary has the ratio of each row.
-func (p published) etcdCallsSummary() string {
-	if p.between(etcdCallsSection) == "" {
-		return notMeasured
-	}
-	text := formatHeader("CPU of Doozer's servers, relative to etcd's", "an administrator", strings.TrimPrefix(asUser, ", "))
-	for _, step := range etcdCallSteps() {
-		if row := p.findRow(etcdCallsSection, etcdCallsTitle, step.row); len(row) > 0 {
-			ratio := func(role string) string {
-				return fmt.Sprintf("%.2f", row.number(doozerColumn+role)/row.number(etcdColumn+role))
-			}
-			text += formatRow(step.row, ratio(""), ratio(asUser))
-		}
-	}
-	return text + p.summaryFooter(etcdCallsSection)
 }
 
 // doozerLanguages returns Doozer's columns in the table "failover".
@@ -180,26 +159,6 @@ func (p published) sickSummary() string {
 		}
 	}
 	return text + p.summaryFooter(sickSection)
-}
-
-// regionsSummary has a column for each topology.
-func (p published) regionsSummary() string {
-	columns := []string{"Doozer / etcd"}
-	for _, places := range slices.Concat(regionStages()...) {
-		columns = append(columns, places.title)
-	}
-	text := formatHeader(columns...)
-	for _, row := range []string{
-		loneWriteRow, mixedWriteRow, badLineWriteRow, mixedReadRow, lockRow,
-		firstDeathRow, otherDeathRow, lastDeathRow, returnRow,
-	} {
-		cells := []string{row}
-		for _, title := range columns[1:] {
-			cells = append(cells, p.findRow(regionsSection, title, row).figures(doozerColumn, etcdColumn))
-		}
-		text += formatRow(cells...)
-	}
-	return text + p.summaryFooter(regionsSection)
 }
 
 // headline returns the README's table. Each label has all that a reader needs to know of its row.

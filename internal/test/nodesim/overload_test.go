@@ -304,3 +304,13 @@ func TestBurstOnSlowDisks(t *testing.T) {
 		t.Error("want all writes within 10 s, and a median of at most 1 s")
 	}
 }
+
+// All large writes enter at one of seven members, whose link carries each of them six times. If that
+// node takes its own queue for distance, the queue grows until the others revoke its entries.
+func TestOverloadAtOneMember(t *testing.T) {
+	testenv.SkipIfShort(t)
+	k := overload{layout: layout{members: 7}, capacity: 50 * megabit, conns: 1, open: 280, size: 134_000}
+	if r := runOverload(t, k, 0); r.median > 250*time.Millisecond || r.written < 70 {
+		t.Error("want a median of at most two transfers of a write, and at least 70 writes")
+	}
+}

@@ -155,10 +155,15 @@ func (w *inFlight) slack(size int) time.Duration {
 
 // measureBase updates w.base, the estimated delay without a queue, from the delay of one write. It
 // averages over about one round trip, so that jitter does not look like a queue.
+//
+// The node's later writes can delay this one too, because a member learns that it is chosen only after
+// the values that were sent meanwhile. So they count as a queue, as far as they may have been applied.
 func (w *inFlight) measureBase(delay time.Duration, t ticket) {
-	wasCalm := t.ahead < minLimit+2*evenShare && w.applied-t.applied <= int64(w.nodes)*hugeWrite
+	applied := w.applied - t.applied
+	behind := min(int64(w.open), applied-int64(min(t.size, hugeWrite)))
+	wasCalm := max(int64(t.ahead), behind) < minLimit+2*evenShare && applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
-		w.calmBytes = w.applied - t.applied
+		w.calmBytes = applied
 	}
 	if wasCalm || delay < w.base {
 		w.base += time.Duration(float64(delay-w.base) * float64(t.size) / float64(t.ahead+t.size))

@@ -115,3 +115,25 @@ func TestUnusedLimitDoesNotGrow(t *testing.T) {
 		t.Errorf("the limit is %v, with %d bytes open", w.limit, w.open)
 	}
 }
+
+// A member learns of a decision only after the values that were sent before it. So the first write of a
+// burst takes as long as the last one, and says nothing about the delay without a queue.
+func TestOwnBurstIsNoDistance(t *testing.T) {
+	const size, transfer = 134_000, 130 * ms
+	w := newInFlight()
+	w.SetNodes(7)
+	for now := time.Duration(0); now < time.Minute; {
+		var burst []ticket
+		for w.HasRoom() {
+			burst = append(burst, w.Admit(now, size))
+			w.NoteApplied(size)
+		}
+		now += time.Duration(len(burst)) * transfer
+		for _, written := range burst {
+			w.Finish(now, written)
+		}
+		if len(burst) > 2 || w.base > transfer {
+			t.Fatalf("after %v, a burst has %d writes, and the base is %v", now, len(burst), w.base)
+		}
+	}
+}

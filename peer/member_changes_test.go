@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,4 +49,33 @@ func TestRefuseClients(t *testing.T) {
 		assert.Equal(t, nil, write(ctl.Saved+"/J1", "1"))
 		assert.Equal(t, nil, write(ctl.NodeFile("X", ctl.Leaving), "true"))
 	})
+}
+
+// A longer lease waits until the journals have saved a note. If the node begins to exit meanwhile, it
+// refuses the change, although it would still take the same write of its own.
+func TestExitRefusesWaitingChange(t *testing.T) {
+	for phase, want := range map[phase]error{phaseServing: nil, phaseRefusing: api.ErrReadonly} {
+		virtual.Run(t, func(t *testing.T) {
+			r := start(t, testConfig())
+			write := func(path, value string) error {
+				_, err := apitest.Write(t.Context(), r.Local, mustSet(t, path, value))
+				return err
+			}
+			assert.Equal(t, nil, write(ctl.NodeFile(r.ID, ctl.Journal), "J1"))
+			_, err := r.node.WriteChecked(t.Context(), mustSet(t, ctl.Journals, "J1"))
+			assert.Equal(t, nil, err)
+
+			result := make(chan error, 1)
+			go func() { result <- write(ctl.Lease, "1m") }()
+			time.Sleep(time.Second)
+			assert.Equal(t, 0, len(result))
+
+			r.node.life.advance(phase)
+			v := r.node.st.View()
+			saved := ctl.SavedReport{Rev: v.Rev(), Cluster: recovery.ClusterOf(v), Format: store.Format}
+			assert.Equal(t, nil, write(ctl.Saved+"/J1", string(saved.Bytes())))
+			err = <-result
+			assert.T(t, errors.Is(err, want), phase, err)
+		})
+	}
 }

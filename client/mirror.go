@@ -38,6 +38,7 @@ type Mirror struct {
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
 	pattern        store.Glob  // the compiled glob
 	isMissReported atomic.Bool
+	startCanceled  atomic.Value // the Done channel of the start's context, unless that has a deadline
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
 	check   MirrorCheck[any] // validates each new view; may be nil
@@ -101,6 +102,9 @@ func (c *Client) startWatchedMirror(ctx context.Context, glob string, check Mirr
 	if err != nil {
 		m.stop()
 		return nil, m.startError(ctx, err)
+	}
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
+		m.startCanceled.Store(ctx.Done())
 	}
 	return m, nil
 }
@@ -228,6 +232,9 @@ func (m *Mirror) Done() <-chan struct{} { return m.done }
 // client, and [ErrLost] when a Pinned client has lost its connection.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
+	if err == nil {
+		m.checkAwaitedEnd()
+	}
 	return err
 }
 

@@ -163,6 +163,18 @@ func (m *Mirror) checkCovered(path string) {
 	}
 }
 
+// checkAwaitedEnd warns if the program asks whether a mirror has ended after it has cancelled the context
+// of the start, as at SIGTERM. A loop that waits for that end never stops. A context with a deadline was
+// evidently meant for the start alone.
+func (m *Mirror) checkAwaitedEnd() {
+	canceled, _ := m.startCanceled.Load().(<-chan struct{})
+	select {
+	case <-canceled:
+		m.mistakes.warnOnce("a mirror outlives the context of its start: call Close, or test the context's Err", "glob", m.glob)
+	default:
+	}
+}
+
 // explainBadPath adds the cause to a node's refusal of a path or a glob, which has only the code.
 func explainBadPath(err error, path string, isGlob bool) error {
 	if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Code != ErrBadPath.Code {

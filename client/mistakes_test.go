@@ -78,6 +78,16 @@ var slips = map[string]slip{
 		m.Get("/pay")
 		return err
 	}},
+	"Mirror.Err after SIGTERM": {"outlives the context", func(ctx context.Context, c *Client) error {
+		ctx, signal := context.WithCancel(ctx)
+		defer signal()
+		m, err := c.Mirror(ctx, "/flags/**")
+		if err != nil {
+			return err
+		}
+		signal()
+		return m.Err()
+	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
 		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
 		if err != nil {
@@ -255,6 +265,10 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 
 		m := require.Value(c.Mirror(ctx, "/flags/**"))(t)
 		closed := require.Value(c.Mirror(ctx, "/missing"))(t)
+		start, endStart := context.WithTimeout(ctx, time.Minute)
+		limited := require.Value(c.Mirror(start, "/flags/*"))(t)
+		endStart()
+		assert.Equal(t, nil, errors.Join(m.Err(), limited.Err()))
 		require.Value(c.Watch(ctx, "/flags/pay", 0))(t)
 		require.Value(c.Discover(ctx, "/services/none"))(t)
 		require.Value(c.Election("/none").Leader(ctx))(t)

@@ -34,10 +34,11 @@ packages: pack
 	$(GO) $(TEST) -count=1 ./internal/release -packages ../../bin/packages
 
 # Take a cluster of the latest release through an upgrade, bad settings, a rotation and a reboot, under systemd and as root.
+# TESTS='ThereAndBack|OfOtherSizes' selects tests by their names after TestMaintenance.
 maintenance: export NO_SKIP = 1
 maintenance: pack bin/$(RELEASED) bin/sshd
-	$(GO) $(TEST) -count=1 -v -timeout 70m ./internal/release -run TestMaintenance -packages ../../bin/packages \
-		-released ../../bin/$(RELEASED) -sshd ../../bin/sshd
+	$(GO) $(TEST) -count=1 -v -timeout 70m ./internal/release -run 'TestMaintenance($(TESTS))' \
+		-packages ../../bin/packages -released ../../bin/$(RELEASED) -sshd ../../bin/sshd
 
 # The packages of sshd and sudo, with those that this machine lacks for them. Only the test's hosts install them.
 bin/sshd:

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"iter"
@@ -76,12 +77,12 @@ func (c *mirrorCase) play(t *testing.T) {
 			continue
 		}
 		old := change.View
-		change, err, _ = next()
 		if step.Error != "" {
-			assert.T(t, step.Error == "Denied" && err == nil && change.View.Len() == 0, err)
-			assert.T(t, errors.Is(change.View.Forbidden(), ErrPermission) && errors.Is(m.Problem(), ErrPermission))
+			assert.Equal(t, "Denied", step.Error)
+			expectForbidden(t, m, old)
 			return
 		}
+		change, err, _ = next()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, step.Rev, change.View.Rev())
 		got := make(map[string][2]*string)
@@ -89,6 +90,19 @@ func (c *mirrorCase) play(t *testing.T) {
 			got[ev.Path] = [2]*string{valueIn(old, ev.Path), valueIn(change.View, ev.Path)}
 		}
 		assert.Equal(t, step.Differences, got)
+	}
+}
+
+// expectForbidden checks that the view after old is forbidden, and that a loop does not get it.
+func expectForbidden(t *testing.T, m *Mirror, old *View) {
+	view, err := m.Next(shortContext(t), old.Rev())
+	assert.T(t, err == nil && view.Len() == 0, err)
+	assert.T(t, errors.Is(view.Forbidden(), ErrPermission) && errors.Is(m.Problem(), ErrPermission))
+
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for change, err := range m.Changes(ended) {
+		assert.Equal(t, context.Canceled, err, change)
 	}
 }
 

@@ -39,6 +39,7 @@ type Mirror struct {
 	pattern        store.Glob  // the compiled glob
 	isMissReported atomic.Bool
 	startCanceled  atomic.Value // the Done channel of the start's context, unless that has a deadline
+	lateErrCalls   atomic.Int64 // the number of calls of Err since that context was cancelled
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
 	check   MirrorCheck[any] // validates each new view; may be nil
@@ -293,7 +294,7 @@ func (m *Mirror) Rev() int64 { return m.View().rev }
 
 // Next waits for a state newer than revision rev, and returns the latest one. It may skip states in
 // between. The error is that of Err or of ctx. A state of another cluster counts as newer, even if
-// its revision is lower.
+// its revision is lower. So does the empty state under a forbidding rule: see [View.Forbidden].
 func (m *Mirror) Next(ctx context.Context, rev int64) (*View, error) {
 	return m.awaitView(ctx, func(v *View) bool { return v.isNewer(rev) })
 }
@@ -489,12 +490,13 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 }
 
 // Views returns the latest state, and then each newer one, as an iterator. A slow loop skips the
-// states in between. The iterator ends with an error, that of Err or of ctx.
+// states in between. While a rule forbids the glob, the loop waits, because it would take the empty
+// view for deleted files. The iterator ends with an error, that of Err or of ctx.
 func (m *Mirror) Views(ctx context.Context) iter.Seq2[*View, error] {
 	return func(yield func(*View, error) bool) {
 		var last *View
 		for {
-			view, err := m.awaitView(ctx, func(v *View) bool { return v != last })
+			view, err := m.awaitView(ctx, func(v *View) bool { return v != last && v.forbidden == nil })
 			if !yield(view, err) || err != nil {
 				return
 			}

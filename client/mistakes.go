@@ -163,14 +163,20 @@ func (m *Mirror) checkCovered(path string) {
 	}
 }
 
-// checkAwaitedEnd warns if the program asks whether a mirror has ended after it has cancelled the context
-// of the start, as at SIGTERM. A loop that waits for that end never stops. A context with a deadline was
-// evidently meant for the start alone.
+// pollsOfStuckLoop is the number of calls of Mirror.Err that indicate a loop. A program that is stopping
+// asks once or twice.
+const pollsOfStuckLoop = 5
+
+// checkAwaitedEnd warns if the program keeps asking whether a mirror has ended after it has cancelled
+// the context of the start, as at SIGTERM. A loop that waits for that end never stops. A context with a
+// deadline was evidently meant for the start alone.
 func (m *Mirror) checkAwaitedEnd() {
 	canceled, _ := m.startCanceled.Load().(<-chan struct{})
 	select {
 	case <-canceled:
-		m.mistakes.warnOnce("a mirror outlives the context of its start: call Close, or test the context's Err", "glob", m.glob)
+		if m.lateErrCalls.Add(1) == pollsOfStuckLoop {
+			m.mistakes.warnOnce("a mirror outlives the context of its start: call Close, or test the context's Err", "glob", m.glob)
+		}
 	default:
 	}
 }

@@ -86,7 +86,10 @@ var slips = map[string]slip{
 			return err
 		}
 		signal()
-		return m.Err()
+		for i := 0; i < 10 && err == nil; i++ {
+			err = m.Err()
+		}
+		return err
 	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
 		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
@@ -268,7 +271,9 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		start, endStart := context.WithTimeout(ctx, time.Minute)
 		limited := require.Value(c.Mirror(start, "/flags/*"))(t)
 		endStart()
-		assert.Equal(t, nil, errors.Join(m.Err(), limited.Err()))
+		for range 10 {
+			assert.Equal(t, nil, errors.Join(m.Err(), limited.Err()))
+		}
 		require.Value(c.Watch(ctx, "/flags/pay", 0))(t)
 		require.Value(c.Discover(ctx, "/services/none"))(t)
 		require.Value(c.Election("/none").Leader(ctx))(t)
@@ -286,7 +291,7 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 
 		signal(errors.New("terminated signal received"))
 		m.Get("/flags/pay")
-		assert.Equal(t, nil, errors.Join(r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
+		assert.Equal(t, nil, errors.Join(m.Err(), m.Err(), r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
 	})
 	assert.Equal(t, "", takeLog())
 }

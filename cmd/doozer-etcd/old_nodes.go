@@ -39,7 +39,7 @@ func (o *oldNodes) follow(ctx context.Context, c *client.Client) error {
 	go func() {
 		defer m.Close()
 		for releases, err := range m.Views(ctx) {
-			if err == nil && releases.Forbidden() == nil {
+			if err == nil {
 				o.note(releases)
 			}
 		}

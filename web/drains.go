@@ -67,14 +67,21 @@ func (rq *request) drainInstance() error {
 }
 
 // undrainInstance ends a drain of an instance. Like the deletion of a file, it succeeds if there is none.
+// But if only a host's drain keeps the instance out, a request without host probably means that drain. So it
+// is refused, unless keep-hosts says that the client knows the difference.
 func (rq *request) undrainInstance() error {
-	file, host, q := rq.parseDrain("keep-hosts") // accepted, and without an effect
+	file, host, q := rq.parseDrain("keep-hosts")
+	keepsHosts := q.flag("keep-hosts")
 	if q.err != nil {
 		return q.err
 	}
 
 	return rq.changeDrains(file, func(_ visible.View, r *services.Record) (services.DrainChange, []store.Step, error) {
 		change := r.Drains().End(host)
+		if len(change.Ended) == 0 && len(change.Kept) > 0 && host == "" && !keepsHosts {
+			return change, nil, otherError(http.StatusConflict,
+				file+" has no drain by name, and stays drained with its host: host="+change.Kept[0].Host+" ends that drain")
+		}
 		if len(change.Ended) == 0 { // The check records the outcome under the request's id.
 			return change, []store.Step{{Kind: store.Check, Path: ctl.Drained + file, Rev: r.DrainMark.Rev}}, nil
 		}

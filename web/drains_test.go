@@ -63,7 +63,8 @@ func TestDrainsOverHTTP(t *testing.T) {
 	ttl, _ := ctl.ParseLifetime(read().DrainMark.Link)
 	assert.T(t, ttl > 50*time.Minute && ttl <= time.Hour, ttl)
 	expectDrainChange(t, "DELETE", a+"?keep-hosts=1", "", "", "kernel")
-	expectDrainChange(t, "DELETE", a, "", "", "kernel")
+	refused := call(t, "DELETE", a, "")
+	assert.T(t, refused.status == 409 && strings.Contains(refused.body, "host=h1 ends that drain"), refused.body)
 	expectDrainChange(t, "DELETE", a+"?host=h1", "", "kernel", "")
 	expectDrainChange(t, "DELETE", a, "", "", "")
 	assert.Equal(t, services.Healthy, read().Status().State) // so the file has kept its note

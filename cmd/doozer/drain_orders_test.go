@@ -149,5 +149,9 @@ func (c *virtualCluster) stepDrains(t *testing.T, i int, command string, ttls [2
 	for reason := range m {
 		said = append(said, "stays drained by [^:]*: "+reason+` \(by `)
 	}
-	c.expect(t, 0, "undrain "+target, said...)
+	status := 0
+	if len(ended) == 0 && len(m) > 0 && !strings.HasPrefix(target, "-host") {
+		status = 5
+	}
+	c.expect(t, status, "undrain "+target, said...)
 }

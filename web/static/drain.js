@@ -102,7 +102,7 @@ async function undrain({ path, drains, markRev, asOf }, say) {
   let rev = markRev;
   try {
     for (const { host = "" } of ending) {
-      const change = await changeDrains("DELETE", path, rev, { host }, new Reason());
+      const change = await changeDrains("DELETE", path, rev, { host, "keep-hosts": "1" }, new Reason());
       ended.push(...change.ended);
       if (change.ended.length > 0) rev = change.rev;
       if (change.kept.length === 0) break;

@@ -31,6 +31,8 @@ listed once it is healthy.
   "drain -host" was run for both.
 - Standard error says whose drain has ended, and which drains remain. The exit
   status is 0 even if one remains.
+- Exit status 5: a named instance has no drain by name, and its host's drain
+  remains.
 - Exit status 22: there is neither such an instance nor a mark.
 - Exit status 124: a server has not reacted within 15 s, or within -t.
 `,
@@ -135,6 +137,8 @@ func (u *undrain) report(inv *subcmd.Invocation, r *services.Record) error {
 	}
 	stays := reportUndrain(inv, r.Path, plan.DrainChange, "has ended")
 	switch s := r.Status(); {
+	case stays && len(plan.Ended) == 0 && u.targets.host == "":
+		return subcmd.Mismatchf("%s has no drain by name", r.Path)
 	case stays:
 		return nil
 	case r.DrainMark.Exists():

@@ -37,11 +37,6 @@ const (
 	memoryFigure      = "servers, MB"
 )
 
-// restFigures returns the figures of the summary.
-func restFigures() []string {
-	return []string{serversCPUFigure, programsCPUFigure, packetsFigure, diskFigure, memoryFigure}
-}
-
 // restCase is what runs next to the three members.
 type restCase struct {
 	part     string // that -only selects

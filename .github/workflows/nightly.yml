@@ -116,5 +116,8 @@ jobs:
           persist-credentials: false
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
-      - run: apt-get update && apt-get install -y --no-install-recommends curl etcd-client iproute2 systemd
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
+      - run: apt-get update && apt-get install -y --no-install-recommends curl etcd-client iproute2 python3 systemd
       - run: make maintenance

@@ -18,7 +18,7 @@ const (
 	localRead
 	quorumRead
 	quorumWrite
-	longRead  // a read of the journal, the history, or the node's status
+	longRead  // a read of the journal, the history, the users' rules, or the node's status
 	sickCheck // a quorum check at a node that reports itself as sick
 	callKinds
 )
@@ -38,7 +38,8 @@ func (q *request) kind(seen int64) callKind {
 		// WALK and GETDIR are excluded: a listing cannot be open at two nodes, and other nodes may lack
 		// its revision.
 		return longRead
-	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS, q.verb == proto.Request_STATUS:
+	case q.msg.Until != nil && *q.msg.Until <= seen, q.verb == proto.Request_CLIENTS, q.verb == proto.Request_STATUS,
+		q.verb == proto.Request_EXPOSURE:
 		return longRead
 	case q.info.Does != verbs.Reads, q.readsJournal(), q.msg.Durable != nil, q.msg.GetRev() > seen:
 		return neverLate

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/proto"
 )
 
 // ErrNoLockDelay is never returned: a cluster raises its format by itself when a lock-delay needs that.
@@ -102,10 +103,11 @@ func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev 
 	sum := max(s.currentDelay().addTo(lease), ctl.MinLifetime)
 	txn := &Txn{steps: s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)}
 	txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(sum))
-	_, err := s.client.Durable().Commit(ctx, txn)
-	if errors.Is(err, ErrNoJournals) {
-		_, err = s.client.Commit(ctx, txn)
-	}
+	err := s.client.writeDurablyIfPossible(ctx, func(c *Client) *call {
+		cl := c.pooledCall(proto.Request_TXN)
+		cl.msg.Steps = txn.steps
+		return cl
+	})
 	if err != nil {
 		return err
 	}

@@ -251,12 +251,18 @@ func (s *Session) startBackground(f func()) {
 // attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
 	return retry(ctx, isUnknown, func() error {
-		del := c.Durable().callAt(proto.Request_DEL, path, Clobber, nil)
-		del.fallsBack = true
-		_, err := c.do(ctx, del)
-		if errors.Is(err, ErrNoJournals) {
-			return c.Del(ctx, path, Clobber)
-		}
-		return err
+		return c.writeDurablyIfPossible(ctx, func(c *Client) *call { return c.callAt(proto.Request_DEL, path, Clobber, nil) })
 	})
+}
+
+// writeDurablyIfPossible sends the write that newWrite makes with its argument. The write is durable unless
+// the cluster has no journals. It can happen twice, so it must be idempotent.
+func (c *Client) writeDurablyIfPossible(ctx context.Context, newWrite func(*Client) *call) error {
+	durable := newWrite(c.Durable())
+	durable.fallsBack = true
+	_, err := c.do(ctx, durable)
+	if errors.Is(err, ErrNoJournals) {
+		_, err = c.do(ctx, newWrite(c))
+	}
+	return err
 }

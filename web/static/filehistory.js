@@ -92,7 +92,8 @@ export class History {
       const { change, older } = row;
       const isPresent = row === current && (change.del ? !now.rev : change.rev === now.rev);
       const works = isPresent ? this.#on.undo && !change.ofSession && !row.isBelowGap && !isSame(preview(change), older && preview(older)) : !change.del && !change.ofSession && !isSame(preview(change), now);
-      const label = !isWritable || now.past || !works ? "" : isPresent ? "Undo this change" : "Restore";
+      const isLater = change.rev > Math.max(now.asOf, now.rev); // the panel will show that change in a moment
+      const label = !isWritable || now.past || isLater || !works ? "" : isPresent ? "Undo this change" : "Restore";
       row.element.ariaCurrent = row === current;
       if (row.action.textContent !== label) row.action.replaceChildren(label && button(label, () => (isPresent ? this.#on.undo : this.#on.restore)(change)));
     }

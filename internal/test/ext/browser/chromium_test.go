@@ -177,7 +177,8 @@ func (b *tab) until(expr string, want any) {
 			return
 		}
 		if time.Now().After(deadline) {
-			b.t.Fatalf("%s\nis:     %v\nwanted: %v\nconsole: %v", expr, got, want, b.problems)
+			page, _ := b.tryEval("document.body.innerText")
+			b.t.Fatalf("%s\nis:     %v\nwanted: %v\nconsole: %v\npage: %.2000q", expr, got, want, b.problems, page)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

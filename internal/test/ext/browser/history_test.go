@@ -52,6 +52,23 @@ func TestBrowserRowsOfferWhatWorks(t *testing.T) {
 	b.until(rowActions, []any{"9 ", "8 "})
 }
 
+// The panel reads the file before its history, which can therefore have a later change.
+func TestBrowserOffersNothingForLaterChange(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/a", "one")
+	w.set("/a", "two")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/a")
+	b.until(rowActions, []any{"2 Undo this change", "1 Restore"})
+	b.eval(`{
+	  const real = fetch;
+	  window.fetch = (url, how) => real(url.includes("v1/walk") ? url.replace("local=1", "at=2") : url, how);
+	}`)
+	w.set("/a", "three")
+	b.until(rowActions+"[1]", "2 ")
+	assert.Equal(t, []any{"3 ", "2 ", "1 Restore"}, b.eval(rowActions))
+}
+
 // A proxy can refuse the parameter journal.
 func TestBrowserHistoryInMemoryNeedsNoJournal(t *testing.T) {
 	t.Parallel()

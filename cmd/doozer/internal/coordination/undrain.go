@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -107,14 +108,22 @@ func reportUndrain(inv *subcmd.Invocation, file string, change services.DrainCha
 	for _, ended := range change.Ended {
 		inv.Report("%s: this %s %s", file, ends, nameDrain(ended))
 	}
-	for _, kept := range change.Kept {
+	for _, text := range describeKept(file, change.Kept) {
+		inv.Warn("%s %s", file, text)
+	}
+	return len(change.Kept) > 0
+}
+
+// describeKept says of each remaining drain of an instance how to end it.
+func describeKept(file string, drains services.Drains) (texts []string) {
+	for _, kept := range drains {
 		target := file
 		if kept.Host != "" {
 			target = "-host " + subcmd.QuotedWord(kept.Host)
 		}
-		inv.Warn("%s stays drained by %s; to end it: doozer undrain %s", file, nameDrain(kept), target)
+		texts = append(texts, fmt.Sprintf("stays drained by %s; to end it: doozer undrain %s", nameDrain(kept), target))
 	}
-	return len(change.Kept) > 0
+	return texts
 }
 
 func (u *undrain) addSteps(r *services.Record, txn *client.Txn) {
@@ -135,10 +144,12 @@ func (u *undrain) report(inv *subcmd.Invocation, r *services.Record) error {
 	if now := r.Drains().End(u.targets.host); len(plan.Kept) == 0 && len(now.Ended) == 0 {
 		plan.Kept = now.Kept // an independent drain may have begun meanwhile
 	}
+	if len(plan.Ended) == 0 && len(plan.Kept) > 0 && u.targets.host == "" {
+		kept := strings.Join(describeKept(r.Path, plan.Kept), ". It also ")
+		return subcmd.Mismatchf("%s has no drain by name, and %s", r.Path, kept)
+	}
 	stays := reportUndrain(inv, r.Path, plan.DrainChange, "has ended")
 	switch s := r.Status(); {
-	case stays && len(plan.Ended) == 0 && u.targets.host == "":
-		return subcmd.Mismatchf("%s has no drain by name", r.Path)
 	case stays:
 		return nil
 	case r.DrainMark.Exists():

@@ -161,7 +161,7 @@ func (w *inFlight) slack(size int) time.Duration {
 func (w *inFlight) measureBase(delay time.Duration, t ticket) {
 	applied := w.applied - t.applied
 	behind := min(int64(w.open), applied-int64(min(t.size, hugeWrite)))
-	wasCalm := max(int64(t.ahead), behind) < minLimit+2*evenShare && applied <= int64(w.nodes)*hugeWrite
+	wasCalm := t.ahead < minLimit+2*evenShare && behind < hugeWrite && applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
 		w.calmBytes = applied
 	}

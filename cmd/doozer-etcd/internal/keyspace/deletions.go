@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -54,7 +53,7 @@ var errUnknownDeletions = errors.New("cannot determine which keys were deleted")
 type deletions struct {
 	// mu is held during an update of the summary, so that watches which resume at the same time share
 	// that update.
-	mu      sync.Mutex
+	mu      wait.Mutex
 	summary deletionSummary
 
 	cluster int64 // the revision of the file ctl.ID, which a recovery changes

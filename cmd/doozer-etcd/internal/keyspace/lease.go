@@ -19,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
 
@@ -166,7 +167,7 @@ func renewEach(
 ) error {
 	renewals, ctx := errgroup.WithContext(stream.Context())
 	renewals.SetLimit(maxRenewals)
-	var sending sendLock
+	var sending wait.Mutex
 	for {
 		var q *pb.LeaseKeepAliveRequest
 		if err := ReceiveUntil(ctx, func() (err error) { q, err = stream.Recv(); return err }); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 const (
@@ -42,7 +43,7 @@ type watchStream struct {
 	wake    chan struct{}  // wakes sendAll when there may be something to send; capacity 1
 	running sync.WaitGroup // counts the goroutines of sendAll and readOlder
 
-	sending sendLock
+	sending wait.Mutex // held during a send, which lasts until the client reads
 
 	// Protected by feed.mu.
 	watches map[int64]*watch
@@ -463,19 +464,3 @@ func (ws *watchStream) reportQuiet() error {
 	}
 	return nil
 }
-
-// sendLock is held during a send, which lasts until the client reads. Unlike sync.Mutex, it lets the virtual
-// time of tests pass while a goroutine waits for it. The zero value is unlocked.
-type sendLock struct {
-	once sync.Once
-	held chan struct{}
-}
-
-// Lock implements sync.Locker.
-func (l *sendLock) Lock() {
-	l.once.Do(func() { l.held = make(chan struct{}, 1) })
-	l.held <- struct{}{}
-}
-
-// Unlock implements sync.Locker.
-func (l *sendLock) Unlock() { <-l.held }

@@ -158,10 +158,12 @@ func (w *inFlight) slack(size int) time.Duration {
 //
 // The node's later writes can delay this one too, because a member learns that it is chosen only after
 // the values that were sent meanwhile. So they count as a queue, as far as they may have been applied.
+// Up to safeSlack that queue is harmless, and lets the writes form batches.
 func (w *inFlight) measureBase(delay time.Duration, t ticket) {
 	applied := w.applied - t.applied
 	behind := min(int64(w.open), applied-int64(min(t.size, hugeWrite)))
-	wasCalm := t.ahead < minLimit+2*evenShare && behind < hugeWrite && applied <= int64(w.nodes)*hugeWrite
+	metOwnQueue := t.ahead >= minLimit+2*evenShare || behind >= hugeWrite && delay > safeSlack
+	wasCalm := !metOwnQueue && applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
 		w.calmBytes = applied
 	}

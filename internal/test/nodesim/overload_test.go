@@ -310,7 +310,9 @@ func TestBurstOnSlowDisks(t *testing.T) {
 func TestOverloadAtOneMember(t *testing.T) {
 	testenv.SkipIfShort(t)
 	k := overload{layout: layout{members: 7}, capacity: 50 * megabit, conns: 1, open: 280, size: 134_000}
-	if r := runOverload(t, k, 0); r.median > 250*time.Millisecond || r.written < 70 {
-		t.Error("want a median of at most two transfers of a write, and at least 70 writes")
-	}
+	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
+		if r := runOverload(t, k, seed); r.median > 250*time.Millisecond || r.written < 70 {
+			t.Errorf("seed %d: want a median of at most two transfers of a write, and at least 70 writes", seed)
+		}
+	})
 }

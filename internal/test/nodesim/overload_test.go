@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -109,6 +110,9 @@ func runOverload(t *testing.T, k overload, seed uint64) overloadResult {
 
 // playOverload runs an overload once, and logs its result.
 func playOverload(t *testing.T, s scenario, k overload, seed uint64) (overloadResult, outcome) {
+	// The disks of an earlier run take hundreds of MB, and stay reachable for one more collection. They
+	// would raise the heap's goal with each cycle, until a long series of seeds exhausts the memory.
+	runtime.GC()
 	r := &overloadRun{k: k}
 	o := runPlay(t, s, seed, func(w *world) ([]string, error) {
 		r.world = w

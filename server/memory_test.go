@@ -92,7 +92,8 @@ func TestLeakedWatchesFitTheMemory(t *testing.T) {
 //
 // Promise: slow-clients-are-disconnected
 func TestStalledReadersFitTheMemory(t *testing.T) {
-	const memory, files, size, readers = 32 << 20, 100, 100_000, 8
+	// The server only estimates what a reader keeps. Two trees of this size fit, and three never do.
+	const memory, files, size, readers = 32 << 20, 1100, 10_000, 8
 	w := startSmall(t, memory)
 	h, r := w.all, reaper{srv: w.all.srv}
 	writeAll := func() {

@@ -41,7 +41,11 @@ func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err er
 	txn := new(client.Txn)
 	if covers {
 		txn.SetPersistent(ctl.Planned, client.Clobber, nil)
-		if _, err := c.Durable().Commit(ctx, txn); err != nil && !errors.Is(err, client.ErrNoJournals) {
+		// A Nop asks for journals first. ErrNoJournals would not settle a write whose first answer was lost.
+		if err = c.Durable().Nop(ctx); err == nil {
+			_, err = c.Durable().Commit(ctx, txn)
+		}
+		if err != nil && !errors.Is(err, client.ErrNoJournals) {
 			return 0, fmt.Errorf("write %s: %w", ctl.Planned, err)
 		}
 	}

@@ -1,6 +1,10 @@
 package longlease
 
 import (
+	"bytes"
+	"context"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,6 +13,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/internal/test/kit/relay"
 	"github.com/ha/doozer/peer"
 )
 
@@ -97,4 +102,29 @@ func TestOwnLeaseIsLonger(t *testing.T) {
 		assert.Equal(t, nil, err)
 		expect(time.Minute)
 	}
+}
+
+// The node has no journal, and the connection breaks with the first write.
+func TestBeginSurvivesLostAnswer(t *testing.T) {
+	var isBroken atomic.Bool
+	breakOnce := func(toClient, toNode net.Conn) (net.Conn, net.Conn, error) {
+		return relay.Tap(toClient, func(read []byte) {
+			if bytes.Contains(read, []byte(ctl.Planned)) && !isBroken.Swap(true) {
+				toClient.Close()
+			}
+		}), toNode, nil
+	}
+	r := relay.ForTest(t, relay.Config{Target: memcluster.StartNode(t, peer.Config{}).Addr, Wrap: breakOnce})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c, err := client.Dial(ctx, r.Addr())
+	assert.Equal(t, nil, err)
+	defer c.Close()
+
+	_, err = Begin(ctx, c)
+	assert.Equal(t, nil, err)
+	assert.T(t, isBroken.Load())
+	lease, _, err := c.Get(ctx, ctl.Lease)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "5m0s", string(lease))
 }

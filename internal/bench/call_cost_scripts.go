@@ -64,7 +64,11 @@ const libraries = {
   async etcd() {
     const { Etcd3 } = await import("etcd3");
     const [rootCertificate, privateKey, certChain] = [TLS.CA, TLS.Key, TLS.Cert].map((file) => readFileSync(file));
-    const db = new Etcd3({ hosts: "https://" + Addr, credentials: { rootCertificate, privateKey, certChain } });
+    const db = new Etcd3({
+      hosts: "https://" + Addr,
+      credentials: { rootCertificate, privateKey, certChain },
+      grpcOptions: { "grpc.ssl_target_name_override": "` + etcdServerName + `" },
+    });
     const put = (path, value) => ({ request_put: { key: Buffer.from(path), value: Buffer.from(value) } });
     return {
       get: (path) => db.get(path).string(),

@@ -34,6 +34,10 @@ peer-transport-security: {trusted-ca-file: %[1]q, cert-file: %[2]q, key-file: %[
 // etcdUser is the name of the restricted user.
 const etcdUser = "bench"
 
+// etcdServerName is a name in the members' certificates. npm's etcd3 sends it in place of the member's IP
+// address, which Node.js refuses as the server name of a TLS handshake.
+const etcdServerName = "localhost"
+
 // startSecureEtcd starts three members with TLS and a restricted user, and writes the files. The
 // user logs in by certificate, which spares etcd a bcrypt hash for each client.
 func startSecureEtcd(ctx context.Context, s *system) error { return s.startSecureMembers(ctx, 3) }
@@ -115,7 +119,7 @@ func writeCertificate(ca tls.Certificate, name string, to secure.Files) error {
 		return err
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{etcdServerName},
 		NotBefore: ca.Leaf.NotBefore, NotAfter: ca.Leaf.NotAfter, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, ca.Leaf, private.Public(), ca.PrivateKey)

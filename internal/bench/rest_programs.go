@@ -74,7 +74,10 @@ async function startInEtcd(path, number) {
   const db = new Etcd3({
     hosts: "https://" + Addrs[number % Addrs.length],
     credentials: { rootCertificate, privateKey, certChain },
-    grpcOptions: { "grpc.use_local_subchannel_pool": 1 }, // or the clients would share connections
+    grpcOptions: {
+      "grpc.ssl_target_name_override": "` + etcdServerName + `",
+      "grpc.use_local_subchannel_pool": 1, // or the clients would share connections
+    },
   });
   await db.lock(path).ttl(Lease).acquire();
   const watch = await db.watch().prefix("` + configDir + `/").create();

@@ -86,7 +86,14 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		return
 	}
 
-	z.noteRelisting(begun)
+	if services.IsRelisting(begun) {
+		record, _ := ctl.ParseBegun(begun)
+		founded, err := st.At(record.First)
+		if err != nil { // the history no longer reaches back that far
+			founded = first
+		}
+		z.noteRelisting(record.First, services.Files(s.visible(ctx, founded, st.View()), s.dir), s.zone.Load())
+	}
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {

@@ -90,22 +90,33 @@ func TestAnswersWhileRelisting(t *testing.T) {
 			log: slog.New(slog.DiscardHandler),
 		}
 		tr := newTree(t)
-		tr.set(t, "/services/kept/a", "10.0.0.1:80")
+		for _, name := range []string{"kept", "Early", "rewritten"} {
+			tr.set(t, "/services/"+name+"/a", "10.0.0.1:80")
+		}
 		serving := fmt.Sprintf("OLD NEW %d serving", tr.View().Rev()+1)
 		tr.set(t, ctl.Begun, serving)
+		tr.set(t, "/services/Early/a", "10.0.0.3:80") // before the zone is built
 		go s.Follow(t.Context(), tr.Store, nil, func(string, ...any) {})
-		after := func(pause time.Duration) (codes []string) {
-			time.Sleep(pause)
-			for _, name := range []string{"kept", "back", "late"} {
+		codesOf := func(names ...string) (codes []string) {
+			for _, name := range names {
 				rcode, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name+".doozer.", dns.TypeA), nil, nil)
 				codes = append(codes, dns.RcodeToString[rcode])
 			}
 			return codes
 		}
+		after := func(pause time.Duration) []string {
+			time.Sleep(pause)
+			return codesOf("kept", "back", "late")
+		}
 
+		synctest.Wait()
+		tr.set(t, "/services/rewritten/a", "10.0.0.3:80")
 		tr.set(t, "/services/back/a", "10.0.0.2:80")
 		assert.Equal(t, []string{"NOERROR", "SERVFAIL", "SERVFAIL"}, after(time.Second))
+		assert.Equal(t, []string{"NOERROR", "NOERROR"}, codesOf("early", "rewritten"))
 		assert.Equal(t, []string{"NOERROR", "NOERROR", "SERVFAIL"}, after(reconnectTime))
+		tr.set(t, ctl.Begun, serving) // the zone is built again, as after a change of the rules
+		assert.Equal(t, []string{"NOERROR", "NOERROR", "SERVFAIL"}, after(time.Second))
 		tr.set(t, ctl.Begun, serving+" granting")
 		assert.Equal(t, []string{"NOERROR", "NOERROR", "NXDOMAIN"}, after(time.Second))
 	})

@@ -13,7 +13,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 )
 
@@ -36,8 +35,9 @@ type zone struct {
 	origin string // the zone's domain, in lower case, with a final dot
 	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
 	isIncomplete bool
-	first        int64     // the revision with which the incomplete cluster began
-	heldUntil    time.Time // see withholds
+	first        int64           // the revision with which the incomplete cluster began
+	inherited    map[string]bool // the services, in lower case, that had instances when the incomplete cluster began
+	heldUntil    time.Time       // see withholds
 
 	mu       sync.RWMutex
 	serial   uint32              // the SOA serial: the lower 32 bits of the revision
@@ -57,7 +57,6 @@ type service struct {
 	nodes     map[string]*node // keyed by the full name, in lower case with a final dot
 	tags      map[string]bool
 	instances int
-	oldestRev int64             // the lowest revision of its files
 	ignored   map[version]error // the files that have no records, with the reasons
 }
 
@@ -161,17 +160,26 @@ func (z *zone) find(name string) *node {
 	return nil
 }
 
-// noteRelisting marks a new zone as incomplete, if begun, the content of ctl.Begun, says so.
-func (z *zone) noteRelisting(begun []byte) {
-	record, _ := ctl.ParseBegun(begun)
-	z.isIncomplete, z.first, z.heldUntil = services.IsRelisting(begun), record.First, time.Now().Add(reconnectTime)
+// noteRelisting marks a new zone as incomplete. first is the revision with which its cluster began, and
+// files are the instances at that revision, or at a later one. z replaces before, which may be nil.
+func (z *zone) noteRelisting(first int64, files iter.Seq[services.File], before *zone) {
+	z.isIncomplete, z.first, z.inherited = true, first, make(map[string]bool)
+	z.heldUntil = time.Now().Add(reconnectTime)
+	if before != nil && before.first == first {
+		z.heldUntil = before.heldUntil
+	}
+	for f := range files {
+		if f.Rev < first {
+			z.inherited[strings.ToLower(f.Service)] = true
+		}
+	}
 }
 
 // withholds reports whether to give no answer for a service yet, because the cluster had none of its
 // instances when it began. Otherwise the first server that returns would replace the whole list of a
 // resolver. A caller without a list needs an answer too, so this lasts only for reconnectTime.
 func (z *zone) withholds(s *service) bool {
-	return z.isIncomplete && s.oldestRev >= z.first && time.Now().Before(z.heldUntil)
+	return z.isIncomplete && !z.inherited[s.name] && time.Now().Before(z.heldUntil)
 }
 
 // cutLast splits the last label from a name.
@@ -224,7 +232,6 @@ func newService(origin, name string, files []services.File) *service {
 	}
 
 	for _, f := range files {
-		s.oldestRev = min(cmp.Or(s.oldestRev, f.Rev), f.Rev)
 		if n := len(s.dirs); n == 0 || s.dirs[n-1] != f.Service {
 			s.dirs = append(s.dirs, f.Service)
 		}

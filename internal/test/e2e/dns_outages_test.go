@@ -95,9 +95,8 @@ func TestDNSWhileClusterRecovers(t *testing.T) {
 		}
 		return err
 	})
-	// The old file stays, because just after a recovery a node withholds a service that has only new files.
-	set(t, h.c, "/services/web/b", client.Clobber, "10.0.0.2:80")
-	answersOnly(t, addr, "NOERROR[10.0.0.1 10.0.0.2]", hasWeb)
+	set(t, h.c, "/services/web/a", client.Clobber, "10.0.0.2:80")
+	answersOnly(t, addr, "NOERROR[10.0.0.2]", hasWeb)
 }
 
 // A node that hands over answers until its end, and with the latest changes. After a restart it

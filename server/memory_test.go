@@ -92,8 +92,12 @@ func TestLeakedWatchesFitTheMemory(t *testing.T) {
 //
 // Promise: slow-clients-are-disconnected
 func TestStalledReadersFitTheMemory(t *testing.T) {
-	// The server only estimates what a reader keeps. Two trees of this size fit, and three never do.
-	const memory, files, size, readers = 32 << 20, 1100, 10_000, 8
+	t.Run("small values", func(t *testing.T) { testStalledReaders(t, 1100, 10_000) })
+	t.Run("large values", func(t *testing.T) { testStalledReaders(t, 100, 100_000) })
+}
+
+func testStalledReaders(t *testing.T, files, size int) {
+	const memory, readers = 32 << 20, 8
 	w := startSmall(t, memory)
 	h, r := w.all, reaper{srv: w.all.srv}
 	writeAll := func() {

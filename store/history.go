@@ -146,6 +146,10 @@ func (h *history) freeChunks() {
 	h.base += int64(n)
 }
 
+// chunkSlack estimates the memory of the entries that only share a chunk with the history's first or last
+// entry. It assumes that they are as large as the kept entries.
+func (h *history) chunkSlack() int64 { return 2 * chunkSize * h.bytes / max(1, h.next-h.first) }
+
 // firstEntryFrom returns the first kept entry whose seqn is at least seqn.
 func (h *history) firstEntryFrom(seqn int64) int64 {
 	if seqn > h.last {

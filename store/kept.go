@@ -26,7 +26,7 @@ func (s *Store) KeptByView(v View) Kept {
 	}
 	k := Kept{rev: v.st.applied, bytes: v.st.size(), dropped: ofOtherStore}
 	if v.pages == &s.pages {
-		k.bytes += s.cfg.HistoryBytes // the rest of the view's epoch
+		k.bytes += s.cfg.HistoryBytes + v.st.hist.chunkSlack() // the first is the rest of the view's epoch
 		k.dropped = v.st.hist.dropped
 	}
 	return k

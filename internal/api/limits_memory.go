@@ -111,8 +111,9 @@ const (
 	buffers                // the number of kinds
 )
 
-// Holder is the memory of one connection. It counts from Ledger.Assign until Close. At other times, and for
-// a nil Holder, its methods charge nothing and refuse nothing. Any goroutine may use it.
+// Holder is the memory of one connection. It counts from Ledger.Assign until Close. At other times, its
+// methods charge nothing and refuse nothing. Keep and Release also accept a nil Holder, and so do the
+// reservations of a Limits. Any goroutine may use it.
 type Holder struct {
 	// These fields change only under Ledger.mu.
 	account  atomic.Pointer[account]

@@ -2,12 +2,11 @@ package editcheck
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
+	"strings"
 
-	"github.com/tailscale/hujson"
+	"github.com/tidwall/jsonc"
 
 	"github.com/ha/doozer/internal/text/strictjson"
 )
@@ -89,8 +88,8 @@ func dialectOf(text []byte) (d dialect) {
 	if !isWrong {
 		return d
 	}
-	standard, commas, problem := standardize(text)
-	if problem != nil {
+	standard, commas := standardize(text)
+	if !json.Valid(standard) {
 		d.comments = wrong.Offset > 0 && text[wrong.Offset-1] == '/'
 		return d
 	}
@@ -108,10 +107,7 @@ func (d dialect) parse(text []byte) ([]repetition, *Problem) {
 	if !d.comments && !d.trailingCommas || json.Valid(text) || bytes.HasPrefix(text, []byte(byteOrderMark)) {
 		return parseJSON(text)
 	}
-	standard, commas, problem := standardize(text)
-	if problem != nil {
-		return nil, problem
-	}
+	standard, commas := standardize(text)
 
 	// Keep the extension that d lacks, so that parseJSON reports it.
 	if !d.comments {
@@ -125,42 +121,25 @@ func (d dialect) parse(text []byte) ([]repetition, *Problem) {
 	return parseJSON(standard)
 }
 
-// The limits of a text with comments or trailing commas. Beyond them it counts as invalid. The parser
-// builds a tree, and calls itself for each level without a limit, so a value of 2 MiB could overflow the
-// stack of a node.
-const (
-	maxBrackets = 10_000
-	maxCommas   = 100_000
-)
-
 // standardize returns a copy of text with blanks in place of its comments and trailing commas, and the
-// offsets of these commas.
-func standardize(text []byte) (standard []byte, commas []int, _ *Problem) {
-	count := func(c string) int { return bytes.Count(text, []byte(c)) }
-	if count("{")+count("[") > maxBrackets || count(",") > maxCommas {
-		return nil, nil, &Problem{InvalidJSON, 0, "it is too large to have comments or trailing commas"}
-	}
-	tree, err := hujson.Parse(append(bytes.Clone(text), '\n')) // a comment in the last line needs its end
-	if err != nil {
-		line := 0
-		_, _ = fmt.Sscanf(err.Error(), "hujson: line %d,", &line) // only the message has it; 0 means unknown
-		last := 1 + bytes.Count(bytes.TrimRight(text, jsonSpace), []byte("\n"))
-		return nil, nil, &Problem{InvalidJSON, min(line, last), cmp.Or(errors.Unwrap(err), err).Error()}
-	}
+// offsets of these commas. It takes linear time and no stack, whatever the text is.
+func standardize(text []byte) (standard []byte, commas []int) {
+	standard = jsonc.ToJSON(text)
 
-	for v := range tree.All() {
-		var last hujson.Value
-		if array, ok := v.Value.(*hujson.Array); ok && len(array.Elements) > 0 {
-			last = array.Elements[len(array.Elements)-1]
-		} else if object, ok := v.Value.(*hujson.Object); ok && len(object.Members) > 0 {
-			last = object.Members[len(object.Members)-1].Value
+	// Without closing brackets no comma is trailing, so this copy loses only the comments.
+	withCommas := jsonc.ToJSON([]byte(strings.NewReplacer("]", "0", "}", "0").Replace(string(text))))
+	for at, c := range withCommas {
+		if c != ',' || standard[at] == ',' {
+			continue
 		}
-		if last.AfterExtra != nil { // this is how hujson records a trailing comma
-			commas = append(commas, last.EndOffset+len(last.AfterExtra))
+		before := bytes.TrimRight(withCommas[:at], jsonSpace)
+		if bytes.HasSuffix(before, []byte("[")) || bytes.HasSuffix(before, []byte("{")) {
+			standard[at] = ',' // it follows no element
+		} else {
+			commas = append(commas, at)
 		}
 	}
-	tree.Standardize()
-	return tree.Pack()[:len(text)], commas, nil
+	return standard, commas
 }
 
 // looksLikeJSON reports whether a text is an object or an array, in any dialect. Other values say
@@ -168,7 +147,9 @@ func standardize(text []byte) (standard []byte, commas []int, _ *Problem) {
 func looksLikeJSON(text []byte) bool {
 	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
 	if !json.Valid(text) {
-		text, _, _ = standardize(text) // nil for an invalid text
+		if text, _ = standardize(text); !json.Valid(text) {
+			return false
+		}
 	}
 	return bytes.IndexAny(bytes.TrimSpace(text), "{[") == 0
 }

@@ -4,6 +4,7 @@
 package textfile
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -142,6 +143,30 @@ func Value(text string) string {
 func Lines(text string) []string {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	return strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+}
+
+// SplitLines returns a bufio.SplitFunc, for one Scanner, for lines that end with LF, CR LF or CR. It
+// searches each byte once, also if a long line arrives in many parts.
+func SplitLines() bufio.SplitFunc {
+	searched := 0
+	return func(data []byte, atEOF bool) (advance int, line []byte, err error) {
+		end := len(data)
+		if i := bytes.IndexAny(data[searched:], "\r\n"); i >= 0 {
+			end = searched + i
+		}
+		rest := data[end:]
+		if searched = 0; !atEOF && (len(rest) == 0 || string(rest) == "\r") { // an LF may follow
+			searched = end
+			return 0, nil, nil
+		}
+		switch {
+		case len(data) == 0:
+			return 0, nil, nil
+		case bytes.HasPrefix(rest, []byte("\r\n")):
+			return end + 2, data[:end], nil
+		}
+		return min(end+1, len(data)), data[:end], nil
+	}
 }
 
 // ErrCROnly is the error of a reader that takes only LF and CR LF as line ends, for a text that has CR.

@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -190,6 +191,16 @@ func TestLines(t *testing.T) {
 	} {
 		if got := Lines(text); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", text, got, want)
+		}
+		if text == "" {
+			continue
+		}
+		scanner, scanned := bufio.NewScanner(iotest.OneByteReader(strings.NewReader(text))), []string(nil)
+		for scanner.Split(SplitLines()); scanner.Scan(); {
+			scanned = append(scanned, scanner.Text())
+		}
+		if !slices.Equal(scanned, want) {
+			t.Errorf("%q: scanned %q, want %q", text, scanned, want)
 		}
 	}
 }

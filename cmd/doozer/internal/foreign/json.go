@@ -40,10 +40,8 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 		return c.readEtcdAnswer(text, name)
 	}
 
-	if first := bytes.TrimSpace(begin); bytes.ContainsRune(first, '\r') && !bytes.ContainsRune(first, '\n') {
-		return validate.Errorf("%s: %v", name, textfile.ErrCROnly)
-	}
 	lines := bufio.NewScanner(text)
+	lines.Split(textfile.SplitLines())
 	lines.Buffer(nil, validate.MaxLine)
 	if isZooKeeperDump(begin) {
 		return c.readZooKeeperDump(lines, name)

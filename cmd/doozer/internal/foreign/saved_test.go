@@ -25,7 +25,7 @@ func TestDumpsAsPeopleSaveThem(t *testing.T) {
 		"UTF-16, big endian":    {unicode.UTF16(unicode.BigEndian, unicode.UseBOM), "\n", ""},
 		"UTF-16 without a mark": {unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), "\n", "save it as UTF-8"},
 		"UTF-32":                {utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), "\n", "save it as UTF-8"},
-		"CR":                    {unicode.UTF8, "\r", "carriage return"},
+		"CR":                    {unicode.UTF8, "\r", ""},
 	} {
 		saved, err := c.encoding.NewEncoder().String(strings.ReplaceAll(dump, "\n", c.end))
 		assert.Equal(t, nil, err, name)

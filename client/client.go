@@ -34,7 +34,8 @@ func Dial(ctx context.Context, uri string) (*Client, error) {
 
 // Durable returns a client whose writes are durable: Set, Del, Commit and SetEphemeral return when
 // a majority of the members' journals has the write on disk. It then survives even if all nodes
-// lose power. Nop returns when all earlier writes are durable, including those of other clients.
+// lose power. Nop returns when all earlier writes are durable, including those of other clients. It
+// does not wait for the status files that the nodes keep, such as those below /ctl/recovery.
 //
 //	rev, err := c.Durable().Set(ctx, path, rev, value)
 //

@@ -34,8 +34,8 @@
 //     of the protocol. Watch, NewSession, Session.Set and [Client.Getdir] do the whole job.
 //   - [Client.Durable] matters only in a cluster that runs in fast mode, where a write is answered
 //     before it is on disk.
-//   - [Client.WatchPrevious], [Client.PastChanges], [Client.Search] and [Client.ReadAll] are for gateways
-//     and caches.
+//   - [Client.WatchPrevious], [Client.WatchSameRights], [Client.PastChanges], [Client.Search] and
+//     [Client.ReadAll] are for gateways and caches.
 //   - [Client.Status], [Client.Clients], [Client.Self] and [Client.Nop] are for operators' tools.
 //   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
 //     are only for the program that writes a node's journal.

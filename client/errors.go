@@ -79,9 +79,9 @@ var errRecovered = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRecovered, Detail: proto.DetailRecovered,
 }
 
-// errRightsChanged ends the watch of a mirror whose user's read permissions have changed. Every node
-// would refuse to continue the watch.
-var errRightsChanged = &Error{
+// ErrRightsChanged ends a watch of [Client.WatchSameRights] whose user's read permissions have changed.
+// Every node would refuse to continue the watch. The error also matches [ErrTooLate].
+var ErrRightsChanged = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRightsChanged, Detail: proto.DetailRightsChanged,
 }
 
@@ -142,7 +142,7 @@ func (e *Error) Is(target error) bool {
 func (e *Error) standsForReason() bool {
 	switch e {
 	case ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
-		ErrValueTooLarge, errRecovered, errRightsChanged:
+		ErrValueTooLarge, errRecovered, ErrRightsChanged:
 		return true
 	}
 	return false

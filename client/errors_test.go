@@ -29,7 +29,7 @@ func TestErrorsOfSteps(t *testing.T) {
 func TestErrorsMatchByReason(t *testing.T) {
 	all := []*Error{
 		ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
-		ErrValueTooLarge, errRecovered, errRightsChanged,
+		ErrValueTooLarge, errRecovered, ErrRightsChanged,
 	}
 	for _, sent := range all {
 		for _, a := range []proto.Answer{

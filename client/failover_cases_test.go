@@ -286,8 +286,9 @@ func waitingCases() map[string]failoverCase {
 		}
 	}
 	return map[string]failoverCase{
-		"Client.Watch":         watching((*Client).Watch),
-		"Client.WatchPrevious": watching((*Client).WatchPrevious),
+		"Client.Watch":           watching((*Client).Watch),
+		"Client.WatchPrevious":   watching((*Client).WatchPrevious),
+		"Client.WatchSameRights": watching((*Client).WatchSameRights),
 		"Client.Wait": func(p *program) func() error {
 			return p.waitFor(p.changeFile, func() error { return errorOf(p.c.Wait(p.ctx, p.path, p.rev+1)) })
 		},

@@ -45,7 +45,7 @@ func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _
 		}
 		m.noteProblem(err)
 		mustRead = mustRead || isAny(err, ErrTooLate, ErrPermission)
-		if errors.Is(err, errRightsChanged) {
+		if errors.Is(err, ErrRightsChanged) {
 			// A mirror with a check may reject the new files, and then save no new copy. So it drops its copy
 			// only if a file has disappeared: see readAgain.
 			if hasOtherRights = true; m.check == nil {
@@ -149,7 +149,7 @@ func (m *Mirror) hideFiles(empty *View, denial error) {
 // no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 	return m.client.newWatch(ctx, v.cluster, &watchCursor{
-		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, ofMirror: true, progress: m.keeper != nil,
+		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, sameRights: true, progress: m.keeper != nil,
 	})
 }
 

@@ -231,7 +231,7 @@ func acceptWatch(p *fakeNode) { p.send(answerTo(p.expect(proto.Request_REV), 3))
 func TestMirrorNeedsItsWatch(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
-		for i, refusal := range []*Error{errRightsChanged, ErrFull} {
+		for i, refusal := range []*Error{ErrRightsChanged, ErrFull} {
 			serveFiles(p, int64(5+i), "/m/a")
 			q, after := p.expect(proto.Request_WATCH), p.expect(proto.Request_REV)
 			p.send(refusalOf(q, refusal.Code, refusal.Detail), answerTo(after, 3))

@@ -95,6 +95,13 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
 }
 
+// WatchSameRights is [Client.Watch] for programs that keep a copy of the files, such as backups. A watch
+// does not report the files that new permissions reveal or hide. So this one ends with [ErrRightsChanged]
+// if the files that its user may read have changed since rev, even if that change was undone.
+func (c *Client) WatchSameRights(ctx context.Context, glob string, rev int64) (*Watch, error) {
+	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, sameRights: true})
+}
+
 // PastChanges returns the changes to the files that match glob, from revision from on, and up to
 // revision to. Its events have Previous. It ends after the first error, which is one of those of
 // [Watch.Next].
@@ -229,14 +236,14 @@ func (w *Watch) Close() { w.stream.close() }
 // arrived. Counting those changes would not be enough: if the user's permissions change between two
 // requests, the second one shows other changes of the same revision.
 type watchCursor struct {
-	glob      string
-	noMove    bool   // do not try other nodes if this one no longer has the revision
-	forOthers bool   // add Previous and progress events: see Client.WatchPrevious
-	progress  bool   // add progress events, which have no Path, but not Previous
-	ofMirror  bool   // end with errRightsChanged if the user's permissions change
-	from      int64  // the next revision to request
-	shown     int64  // the latest revision that the caller has seen
-	until     *int64 // the last revision to return; nil: the watch has no end
+	glob       string
+	noMove     bool   // do not try other nodes if this one no longer has the revision
+	forOthers  bool   // add Previous and progress events: see Client.WatchPrevious
+	progress   bool   // add progress events, which have no Path, but not Previous
+	sameRights bool   // end with ErrRightsChanged if the user's permissions change
+	from       int64  // the next revision to request
+	shown      int64  // the latest revision that the caller has seen
+	until      *int64 // the last revision to return; nil: the watch has no end
 	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
 	// revision may follow.
 	seen     []uint64
@@ -252,7 +259,7 @@ func (w *watchCursor) fillRequest(q *request) {
 	if w.forOthers {
 		q.msg.Previous = &isTrue
 	}
-	if w.ofMirror {
+	if w.sameRights {
 		q.msg.SameRights = &isTrue
 	} else if w.glob == addrGlob {
 		// If the field is absent, a stopping member of the previous release adds a deletion to the watch.

@@ -31,6 +31,7 @@ const surveyEvery = 10 * time.Second
 
 // run follows the cluster until ctx ends, or until an error occurs that a retry cannot fix.
 func (b *backup) run(ctx context.Context) error {
+	b.checkRights = func(ctx context.Context) error { return b.checkComplete(ctx, true) }
 	err := b.dial(ctx, b.cfg)
 	switch {
 	case err == nil:

@@ -17,8 +17,8 @@ import (
 // A copy of the tree is partial if its client may not read all files. That would show only in a restore,
 // so such a copy has to be asked for, and records the fact.
 
-// partialFile is the file that marks a backup's directory as partial. It stays, because a backup receives
-// only changes, and so never gets the files that were once hidden.
+// partialFile is the file that marks a backup's directory as partial. It stays, because the backup's older
+// revisions lack the files that were once hidden.
 const partialFile = "partial"
 
 // ErrPartial matches the errors that refuse a partial copy. Those also match client.ErrPermission.
@@ -78,6 +78,7 @@ func (b *backup) checkComplete(ctx context.Context, hasFollowed bool) error {
 }
 
 // awaitHiddenFiles returns an error when the backup's user has lost permissions, and nil when ctx ends.
+// The watch notices new rules sooner, but not a client file that now has another login.
 func (b *backup) awaitHiddenFiles(ctx context.Context) error {
 	for awaitTick(ctx, surveyEvery) {
 		if err := b.checkComplete(ctx, true); err != nil {

@@ -54,6 +54,10 @@ type tailer struct {
 
 	long func(task func() error) error // wraps each CPU-heavy task; may be nil. It is Config.RunLong.
 
+	// checkRights returns an error if a backup must end because its user's permissions have changed. It is
+	// nil for a member, which reads all files.
+	checkRights func(context.Context) error
+
 	tidying wait.Mutex // held while files are replaced by a snapshot, or removed
 
 	received atomic.Int64 // the revision of the latest change from the node
@@ -96,6 +100,12 @@ func (f *tailer) followStretches(ctx context.Context, after int64) error {
 	var pause backoff
 	for {
 		err := f.followStretch(ctx, after)
+		// The watch may have hidden changes. If the backup may go on, it takes a new snapshot, as after a gap.
+		if errors.Is(err, client.ErrRightsChanged) {
+			if err := f.checkRights(ctx); err != nil {
+				return err
+			}
+		}
 		if f.saved == nil && f.state.durableRev() > 0 && errors.Is(err, client.ErrTooLate) {
 			switch failure := f.crossRecoveries(ctx); {
 			case failure == nil:
@@ -154,7 +164,11 @@ func (f *tailer) followStretch(ctx context.Context, after int64) error {
 		after = head.Rev
 	}
 
-	w, err := f.c.Watch(ctx, all, after+1)
+	watch := f.c.Watch
+	if f.checkRights != nil {
+		watch = f.c.WatchSameRights
+	}
+	w, err := watch(ctx, all, after+1)
 	if err != nil {
 		return err
 	}

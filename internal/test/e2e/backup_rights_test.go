@@ -1,0 +1,58 @@
+package e2e
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/journal"
+)
+
+// A backup misses no file silently, however briefly its user loses the permission to read it.
+func TestBackupNoticesBriefDenial(t *testing.T) {
+	t.Parallel()
+	n, dir := startGuarded(t, 1)[0], t.TempDir()
+	login, errs, status := runs(t, secrets("rw", ""), "", "doozer", "-a", n.addr, "user", "add", "-admin", "ops")
+	assert.Equal(t, 0, status, errs)
+	userFile := rights.FilePath("ops")
+	admin, _, err := n.c.Get(timed(t), userFile)
+	assert.Equal(t, nil, err)
+	restricted := strings.Replace(string(admin), "admin\n", "", 1) + "read /app/**\n"
+
+	env := []string{"DOOZER_USER=" + strings.TrimSpace(login)}
+	b := startProgram(t, "doozer-backup", env, "the backup", "run", "-d", dir, "-a", n.addr)
+	awaitSaved := func(rev int64) {
+		t.Helper()
+		poll.Until(t, "the backup has the revision", func() bool {
+			a, err := journal.Read(dir)
+			if err != nil {
+				return false
+			}
+			_, err = a.At(rev, nil)
+			return err == nil
+		})
+	}
+	awaitSaved(set(t, n.c, "/app/a", client.Missing, "1"))
+
+	// The backup is frozen, so it cannot ask for its permissions while they are restricted.
+	b.Signal(syscall.SIGSTOP)
+	set(t, n.c, userFile, client.Clobber, restricted)
+	set(t, n.c, "/hidden", client.Missing, "2")
+	set(t, n.c, userFile, client.Clobber, string(admin))
+	b.Signal(syscall.SIGCONT)
+	b.logged(t, "the rights of the user have changed")
+	poll.Until(t, "the backup has a second snapshot", func() bool {
+		return strings.Count(b.Stderr.String(), "saved a snapshot of the cluster") == 2
+	})
+	last := set(t, n.c, "/app/b", client.Missing, "3")
+	awaitSaved(last)
+	sameAsNode(t, archive(t, dir), n, last)
+
+	set(t, n.c, userFile, client.Clobber, restricted)
+	assert.Equal(t, 127, b.status(t, patience))
+}

@@ -4,6 +4,7 @@ import { getJSON } from "./api.js";
 import { globOf, testOf } from "./filter.js";
 
 // The pulses that each node writes every second.
+const MAX_GLOB = 4096; // bytes; a node refuses a longer glob
 const PULSES = "/ctl/node/*/applied";
 
 // Whether clients decide what a file says, as the parameter "clients" of /v1/changes means it. The other files are
@@ -54,7 +55,9 @@ export async function changeAt(rev, signal) {
 // the request is repeated until it finds one or the log ends. With journal it goes on in the node's journal, whose gaps are
 // in the field missing. text is that of searchOf. The requests also end at the revision known, up to which the caller has the log.
 export async function changesOf(glob, { before = 0, limit = 1, clients = false, journal = false, text = "", known = 0 } = {}, signal) {
-  const except = /[*?]/.test(glob) ? undefined : `${glob}/**`; // a path means the file, even if a directory has replaced it
+  // A path means the file, even if a directory has replaced it.
+  const below = `${glob}/**`;
+  const except = /[*?]/.test(glob) || new Blob([below]).size > MAX_GLOB ? undefined : below;
   const missing = [];
   for (let rev; ; ) {
     const page = await getJSON("changes", { glob, except, text, clients: Number(clients), journal: Number(journal), before, limit, local: 1 }, signal);

@@ -189,8 +189,9 @@ export class TimeBar {
     else this.#seek("").then(() => this.#go(0));
   }
 
-  // Goes to a revision. The newest one and all above it mean now.
+  // Goes to a revision. The newest one and all above it mean now. An open search for a time loses its effect.
   #go(rev, isDragged = false) {
+    this.#endSearch(this.#seeking);
     this.#isDragged = isDragged;
     this.#route.go({ rev: rev < (this.#now || Infinity) ? rev : 0 }, this.#place.rev > 0 && rev > 0);
     this.#draw();

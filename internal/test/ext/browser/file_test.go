@@ -148,3 +148,12 @@ func TestBrowserAsksUntilChangeIsDurable(t *testing.T) {
 	w.set("/later", "x")
 	b.untilSays("#changes", "/later")
 }
+
+func TestBrowserShowsFileWithLongestPath(t *testing.T) {
+	t.Parallel()
+	path := strings.Repeat("/"+strings.Repeat("a", 127), 32)
+	w := newWriter(t)
+	w.set(path, "one")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#"+path)
+	b.until(text("#file .body .text"), "one")
+}

@@ -88,6 +88,16 @@ func TestBrowserEndsOnlyTheShownSession(t *testing.T) {
 	assert.Equal(t, "0 ", p.value(ctl.Sessions+"/A"))
 }
 
+// Deleting a session's file skips the delay of "End session", so the dialog says that.
+func TestBrowserWarnsOfDeletingSession(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	p.enqueue("/locks/job", "A")
+	b := browse(t, p.url+"/#"+ctl.Sessions+"/A")
+	b.press("Delete")
+	b.untilSays(".confirm", "locks pass on at once")
+}
+
 // A secret that only reads gets no buttons.
 func TestBrowserOffersReaderNoButtons(t *testing.T) {
 	t.Parallel()

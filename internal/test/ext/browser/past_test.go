@@ -151,3 +151,28 @@ func TestBrowserSlidesThroughTime(t *testing.T) {
 	b.until(text("#file .body .text"), "hours ago")
 	b.until(`Math.round(document.querySelector("#time .slider").value / 50)`, 7.0)
 }
+
+// A slow search for a time does not take the page back into the past after the user has left it.
+func TestBrowserDropsOutdatedSearch(t *testing.T) {
+	t.Parallel()
+	n, now := pasttest.NewNode(t, 2000), time.Now()
+	n.Set(now.Add(-100*time.Hour), "/a", "days ago")
+	n.Set(now.Add(-5*time.Hour), "/a", "hours ago")
+	n.Set(now, "/a", "now")
+	b := browse(t, start(t, web.Config{Store: n.Store, Node: lone{writerOf(t, n.Store)}, Past: past.New(n.Store, n)})+"/#/a")
+	b.enterMoment("4h")
+	b.until(text("#file .body .text"), "hours ago")
+
+	const isSearching = `document.querySelector("#time .moment").ariaBusy`
+	b.eval(`{
+	  const direct = fetch, gate = Promise.withResolvers();
+	  globalThis.release = gate.resolve;
+	  globalThis.fetch = (...args) => gate.promise.then(() => direct(...args));
+	}`)
+	b.enterMoment("50h")
+	b.until(isSearching, "true")
+	b.press("Back to now")
+	b.until(isSearching, "false")
+	b.eval(`release()`)
+	b.until(text("#file .body .text"), "now")
+}

@@ -180,7 +180,7 @@ func (p *player) parseEvent(verb string) Event {
 	case "late":
 		return RenewalLate{Within: p.takeTime("within=", 0), Left: p.takeTime("left=", 0)}
 	case "overdue":
-		return RenewalOverdue{Left: p.takeTime("left=", 0)}
+		return RenewalOverdue{Left: p.takeTime("left=", 0), Latency: p.takeTime("latency=", 0)}
 	case "renewed":
 		return RenewalDone{}
 	}

@@ -57,7 +57,9 @@ func (m *Machine) nextUrgentRedial() Time {
 	least := LateAfter(m.cfg.Keepalive)
 	switch {
 	case s.reason() >= LateCall:
-		at := u.dialedAt + pauseWithinLease(u.deadline-u.dialedAt, max(least, lateFactor*u.session.Latency))
+		// A node with many sessions holds a renewal back for up to grid, which is no sign of load.
+		late := max(least, lateFactor*(u.session.Latency-grid))
+		at := u.dialedAt + pauseWithinLease(u.deadline-u.dialedAt, late)
 		return max(at, s.begun+least) // let the search try the nodes' own addresses first
 	case m.lateSearchAt != Never:
 		return u.searchAt

@@ -94,6 +94,11 @@ for case in late["slow_answers"]:
     for took in case["answers_ms"]:
         lateness.note_latency(True, took / 1000, 0)
     assert round(1000 * lateness.redial_limit(True, case.get("idle_ms", 0) / 1000)) == case["redial_ms"], case
+for case in late["urgent_limits"]:
+    lateness = Lateness()
+    for took in case["answers_ms"]:
+        lateness.note_latency(True, took / 1000, 0)
+    assert round(1000 * lateness.urgent_limit()) == case["late_ms"], case
 for case in late["pauses"]:
     for count, pause in enumerate(case["pauses_ms"], 1):
         assert round(1000 * pause_after_redials(count, case["late_ms"] / 1000)) == pause, case

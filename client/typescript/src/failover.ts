@@ -86,8 +86,8 @@
 import type { Fields } from "./answer.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
-  beatMargin, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, resendTime, searchCalm,
-  searchPause, shortest, slowUpload,
+  beatMargin, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, renewalGrid, resendTime,
+  searchCalm, searchPause, shortest, slowUpload,
 } from "./timeouts.js";
 import type { Verdict, Write } from "./write.js";
 
@@ -262,10 +262,11 @@ export class Lateness {
 
   /**
    * The milliseconds after which the hedge of a renewal is itself late. A quick latest write lowers this limit below `limitFor`: an idle
-   * client has few samples, so its average may reflect a load that has long ended.
+   * client has few samples, so its average may reflect a load that has long ended. A node with many sessions holds a renewal back for up to
+   * `renewalGrid`, which is no sign of load.
    */
   get urgentLimit(): number {
-    return Math.min(this.limitFor("write"), Math.max(leastLate, 4 * this.latestWrite));
+    return Math.min(this.limitFor("write"), Math.max(leastLate, 4 * (this.latestWrite - renewalGrid)));
   }
 
   /**

@@ -99,5 +99,10 @@ for (const { name, answers_ms, idle_ms = 0, redial_ms } of late.slow_answers) {
   for (const took of answers_ms) lateness.noteLatency("write", took, 0);
   assert.equal(lateness.redialLimitFor("write", idle_ms), redial_ms, name);
 }
+for (const { name, answers_ms, late_ms } of late.urgent_limits) {
+  const lateness = new Lateness();
+  for (const took of answers_ms) lateness.noteLatency("write", took, 0);
+  assert.equal(lateness.urgentLimit, late_ms, name);
+}
 for (const { late_ms, pauses_ms } of late.pauses) assert.deepEqual(pauses_ms.map((_, i) => pauseAfterRedials(i + 1, late_ms)), pauses_ms);
 console.log("all is well");

@@ -109,9 +109,10 @@ from ._timeouts import (
     LATE_TIME,
     LEAST_LATE,
     LEAST_MARGIN,
-    LONG_SILENCE,
     LONGEST_WORK,
+    LONG_SILENCE,
     REDIAL_REFILL,
+    RENEWAL_GRID,
     SEARCH_MEMORY,
     SEARCH_PAUSE,
 )
@@ -310,9 +311,10 @@ class Lateness:
     def urgent_limit(self) -> float:
         """Return the silence after which the hedge of a renewal is itself late.
 
-        The latest write can lower the result. An idle client has few samples, so its average may reflect a load that ended long ago.
+        The latest write can lower the result. An idle client has few samples, so its average may reflect a load that ended long ago. A
+        node with many sessions holds a renewal back for up to RENEWAL_GRID, which is no sign of load.
         """
-        return min(self.limit(True), max(LEAST_LATE, LATE_FACTOR * self._latest_write))
+        return min(self.limit(True), max(LEAST_LATE, LATE_FACTOR * (self._latest_write - RENEWAL_GRID)))
 
     def beat_margin(self) -> float:
         """Return by how many seconds a stream's beat may be late, not counting the spread.

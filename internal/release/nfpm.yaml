@@ -53,7 +53,8 @@ contents:
   # Small systems leave /usr/share/doc out, so the files for other programs are elsewhere.
   - {src: doc/prometheus/alerts.yml, dst: /usr/share/doozer/alerts.yml, file_info: *file}
   - {src: doc/grafana/doozer.json, dst: /usr/share/doozer/doozer.json, file_info: *file}
-  # The manual, in the folders of the repository, so that its links work.
+  # The manual, in the folders of the repository, so that the links between its pages work.
+  - {src: CHANGELOG.md, dst: /usr/share/doc/doozer/CHANGELOG.md, file_info: *file}
   - {src: README.md, dst: /usr/share/doc/doozer/README.md, file_info: *file}
   - {src: doc/*.md, dst: /usr/share/doc/doozer/doc/, file_info: *file}
   - {src: doc/commands/*.md, dst: /usr/share/doc/doozer/doc/commands/, file_info: *file}

@@ -419,7 +419,7 @@ func (s *stream) handleError(err error) {
 	switch {
 	case errors.Is(err, ErrPermission) && s.conns.cfg.ClientFile != nil:
 		s.state, s.err = streamRefused, err
-	case s.conns.cfg.Pinned, errors.Is(err, errRecovered):
+	case s.conns.cfg.Pinned, isAny(err, errRecovered, ErrRightsChanged):
 		s.endLocked(err)
 	case errors.Is(err, ErrLost):
 		s.state = streamIdle

@@ -100,7 +100,7 @@ func (f *tailer) followStretches(ctx context.Context, after int64) error {
 	var pause backoff
 	for {
 		err := f.followStretch(ctx, after)
-		// The watch may have hidden changes. If the backup may go on, it takes a new snapshot, as after a gap.
+		// New rights can hide or reveal files. If the backup may go on, it takes a new snapshot below.
 		if errors.Is(err, client.ErrRightsChanged) {
 			if err := f.checkRights(ctx); err != nil {
 				return err

@@ -107,7 +107,7 @@ func (c *Changes) Replaced() <-chan struct{} { return c.user.Replaced() }
 // Send has to be called before each change from Next is sent, with the changes that are still unsent. It
 // calls await, which returns once the client may receive the first change, for example when that change
 // is on disk. Send then returns events without the changes that newer rules hide. The first change in
-// the result counts as received.
+// the result counts as received. For rights.ErrChanged, see EndWithRights.
 func (c *Changes) Send(events []store.Event, await func(first *store.Event) error) ([]store.Event, error) {
 	for len(events) > 0 {
 		if err := await(&events[0]); err != nil {
@@ -118,6 +118,9 @@ func (c *Changes) Send(events []store.Event, await func(first *store.Event) erro
 		case rev == c.begun && now != c.rules && !now.MaySearch(c.glob):
 			return nil, nil
 		case rev != c.begun && now != c.user:
+			if err := c.same.check(now, c.glob); err != nil {
+				return nil, err
+			}
 			c.user = now
 			events = c.selectAgain(events) // another change can be the first one now
 			continue

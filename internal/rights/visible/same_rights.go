@@ -19,9 +19,9 @@ type sameRights struct {
 	checked atomic.Pointer[rights.User] // the version of the user at the latest check
 }
 
-// EndWithRights makes Next return rights.ErrChanged once the set of matches that the user may read has
-// changed at or after from, the watch's first revision. If that has happened already, EndWithRights
-// returns the error itself. Call it before Next.
+// EndWithRights makes Next and Send return rights.ErrChanged once the set of matches that the user may
+// read has changed at or after from, the watch's first revision. If that has happened already,
+// EndWithRights returns the error itself. Call it before Next.
 func (c *Changes) EndWithRights(st *store.Store, from int64) error {
 	if c.who.Name() == "" {
 		return nil // a client that is no user loses all of its rights, or none

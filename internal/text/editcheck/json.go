@@ -3,7 +3,6 @@ package editcheck
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"strings"
 
 	"github.com/tidwall/jsonc"
@@ -80,19 +79,13 @@ func unquote(quoted []byte) string {
 // dialect is a set of extensions to JSON, which programs such as .NET and tsc accept.
 type dialect struct{ byteOrderMark, comments, trailingCommas bool }
 
-// dialectOf returns the JSON extensions that a text uses. For an invalid text it returns those that
-// precede the first error of a standard parser.
+// dialectOf returns the JSON extensions that a text uses, even if it is invalid.
 func dialectOf(text []byte) (d dialect) {
 	text, d.byteOrderMark = bytes.CutPrefix(text, []byte(byteOrderMark))
-	wrong, isWrong := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
-	if !isWrong {
+	if json.Valid(text) {
 		return d
 	}
 	standard, commas := standardize(text)
-	if !json.Valid(standard) {
-		d.comments = wrong.Offset > 0 && text[wrong.Offset-1] == '/'
-		return d
-	}
 	d.comments = bytes.Count(standard, []byte("/")) < bytes.Count(text, []byte("/"))
 	d.trailingCommas = len(commas) > 0
 	return d
@@ -124,6 +117,7 @@ func (d dialect) parse(text []byte) ([]repetition, *Problem) {
 // standardize returns a copy of text with blanks in place of its comments and trailing commas, and the
 // offsets of these commas. It takes linear time and no stack, whatever the text is.
 func standardize(text []byte) (standard []byte, commas []int) {
+	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\t")) // only a line feed ends a comment
 	standard = jsonc.ToJSON(text)
 
 	// Without closing brackets no comma is trailing, so this copy loses only the comments.

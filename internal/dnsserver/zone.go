@@ -36,7 +36,7 @@ type zone struct {
 	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
 	isIncomplete bool
 	first        int64           // the revision with which the incomplete cluster began
-	inherited    map[string]bool // the services, in lower case, that had instances when the incomplete cluster began
+	inherited    map[string]bool // the services, in lower case, that had instances before first
 	heldUntil    time.Time       // see withholds
 
 	mu       sync.RWMutex

@@ -323,7 +323,9 @@ export class FilePanel {
     const reason = new Reason();
     const details = ["Its history is kept."];
     const warnings = owned ? ["A session owns this file, such as a lock or a service. Its program may still run, and an undo does not bring the file back."] : [];
-    if (path.startsWith("/ctl/sess/")) warnings.push("The session's locks pass on at once, while its program may still run. End session in Services gives the program time to stop.");
+    if (path.startsWith("/ctl/sess/")) {
+      warnings.push("The session's locks pass on at once, while its program may still run. End session in Services gives it time to stop.");
+    }
     if (!(await confirmAction({ question: `Delete ${path}?`, details, warnings, action: "Delete the file", reason }))) return;
     await this.#write(path, "The file was deleted. Its history is kept.", () => remove(path, rev, reason), reason);
   }

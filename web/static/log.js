@@ -3,8 +3,9 @@
 import { getJSON } from "./api.js";
 import { globOf, testOf } from "./filter.js";
 
-// The pulses that each node writes every second.
 const MAX_GLOB = 4096; // bytes; a node refuses a longer glob
+
+// The pulses that each node writes every second.
 const PULSES = "/ctl/node/*/applied";
 
 // Whether clients decide what a file says, as the parameter "clients" of /v1/changes means it. The other files are

@@ -186,10 +186,10 @@ export class TimeBar {
     this.#moving = 0;
     if (!this.#begins) this.#go(this.#slider.valueAsNumber);
     else if (this.#slider.valueAsNumber < POSITIONS) this.#seek(this.#draggedTime.toISOString(), true);
-    else this.#seek("").then(() => this.#go(0));
+    else this.#seek("").then(() => this.#seeking || this.#go(0));
   }
 
-  // Goes to a revision. The newest one and all above it mean now. An open search for a time loses its effect.
+  // Goes to a revision. The newest one and all above it mean now. This ends a search for a time.
   #go(rev, isDragged = false) {
     this.#endSearch(this.#seeking);
     this.#isDragged = isDragged;

@@ -159,7 +159,8 @@ func TestBrowserDropsOutdatedSearch(t *testing.T) {
 	n.Set(now.Add(-100*time.Hour), "/a", "days ago")
 	n.Set(now.Add(-5*time.Hour), "/a", "hours ago")
 	n.Set(now, "/a", "now")
-	b := browse(t, start(t, web.Config{Store: n.Store, Node: lone{writerOf(t, n.Store)}, Past: past.New(n.Store, n)})+"/#/a")
+	url := start(t, web.Config{Store: n.Store, Node: lone{writerOf(t, n.Store)}, Past: past.New(n.Store, n)})
+	b := browse(t, url+"/#/a")
 	b.enterMoment("4h")
 	b.until(text("#file .body .text"), "hours ago")
 

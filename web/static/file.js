@@ -12,6 +12,7 @@ import { History } from "./filehistory.js";
 import { attempt, explain, read, remove, write } from "./files.js";
 import { Latest } from "./latest.js";
 import { element } from "./line.js";
+import { endSession } from "./lock-rows.js";
 import { hadFiles, isClientsFile } from "./log.js";
 import { login } from "./login.js";
 import { newFile } from "./newfile.js";
@@ -26,6 +27,7 @@ import { nameRevision, plural } from "./value.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
 const TICK = 1000; // ms between two updates of a file's age, and of the time that it has left
+const SESSION = /^\/ctl\/sess\/([^/]+)$/; // the file of a session, with its name
 const OWN = /^\/ctl(\/|$)/; // the cluster's own paths
 
 export class FilePanel {
@@ -320,12 +322,11 @@ export class FilePanel {
   }
 
   async #delete(path, { rev, owned }) {
+    const session = SESSION.exec(path)?.[1];
+    if (session) return endSession(session, (text) => this.#report(path, text));
     const reason = new Reason();
     const details = ["Its history is kept."];
     const warnings = owned ? ["A session owns this file, such as a lock or a service. Its program may still run, and an undo does not bring the file back."] : [];
-    if (path.startsWith("/ctl/sess/")) {
-      warnings.push("The session's locks pass on at once, while its program may still run. End session in Services gives it time to stop.");
-    }
     if (!(await confirmAction({ question: `Delete ${path}?`, details, warnings, action: "Delete the file", reason }))) return;
     await this.#write(path, "The file was deleted. Its history is kept.", () => remove(path, rev, reason), reason);
   }

@@ -110,16 +110,33 @@ async function endHolder(lock, { file, token }, { session, label, files, holds, 
   preview.append(element("p", "", `It holds ${listPaths(holds)}.`));
   if (awaits.count > 0) preview.append(element("p", "", `It waits for ${listPaths(awaits)}.`));
   const details = [`Its locks and services end with it: ${plural(files, "file")} in all.`];
+  const question = `End the session of ${by}, which holds ${lock}?`;
+  const conditions = { place: file, token: String(token), version };
+  await endSession(session, say, { by, dialog: { question, details, preview }, conditions, named: `${by}, which held ${lock},` });
+}
+
+/**
+ * Asks, and ends a session. Its locks pass on when its program has had time to stop, unless the user chooses otherwise.
+ * @param {string} session
+ * @param {Say} say
+ * @param {object} [known] what the caller knows about the session
+ * @param {string} [known.by] its program
+ * @param {string} [known.named] its program, in the sentence for a failed condition
+ * @param {object} [known.dialog] parts of the dialog
+ * @param {Record<string, string>} [known.conditions] the request's conditions
+ */
+export async function endSession(session, say, { by = session, named = by, dialog = {}, conditions = {} } = {}) {
+  const [question, details] = [`End the session ${session}?`, ["Its locks and services end with it."]];
   const warnings = ["The holder may still run. It loses the lock when it hears from the cluster."];
   const when = element("select", "field");
   when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
   const field = element("label", "reason-field", "Pass its locks on");
   field.append(when);
-  if (!(await confirmAction({ question: `End the session of ${by}, which holds ${lock}?`, details, preview, warnings, action: "End the session", field }))) return;
+  if (!(await confirmAction({ question, details, ...dialog, warnings, action: "End the session", field }))) return;
 
   say(`Ending the session of ${by}…`);
-  const query = new URLSearchParams({ revoke: when.value, place: file, token: String(token), version });
+  const query = new URLSearchParams({ revoke: when.value, ...conditions });
   const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
   const later = when.value === "1" ? " Its locks pass on within its lease and lock-delay." : "";
-  say(await attempt(`The session of ${by} has ended.${later}`, end, `The session of ${by}, which held ${lock}, has changed meanwhile. No session was ended.`));
+  say(await attempt(`The session of ${by} has ended.${later}`, end, `The session of ${named} has changed meanwhile. No session was ended.`));
 }

@@ -88,14 +88,19 @@ func TestBrowserEndsOnlyTheShownSession(t *testing.T) {
 	assert.Equal(t, "0 ", p.value(ctl.Sessions+"/A"))
 }
 
-// Deleting a session's file skips the delay of "End session", so the dialog says that.
-func TestBrowserWarnsOfDeletingSession(t *testing.T) {
+// Deleting a session's file gives the holder time to stop, as "End session" does.
+func TestBrowserRevokesDeletedSession(t *testing.T) {
 	t.Parallel()
 	p := startClusterPage(t)
+	p.set(ctl.Format, "4")
 	p.enqueue("/locks/job", "A")
 	b := browse(t, p.url+"/#"+ctl.Sessions+"/A")
 	b.press("Delete")
-	b.untilSays(".confirm", "locks pass on at once")
+	b.press("End the session")
+	b.untilSays("#file .notice", "Its locks pass on within")
+	assert.Equal(t, "0 ", p.value(ctl.Sessions+"/A"))
+	revocation := p.value(ctl.SessionLease("A")) // the members keep the locks for this time
+	assert.T(t, strings.HasSuffix(revocation, " for 6s"), revocation)
 }
 
 // A secret that only reads gets no buttons.

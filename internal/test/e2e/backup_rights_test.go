@@ -13,31 +13,55 @@ import (
 	"github.com/ha/doozer/journal"
 )
 
+// awaitInBackup waits until the backup in dir has the tree of a revision.
+func awaitInBackup(t *testing.T, dir string, rev int64) {
+	t.Helper()
+	poll.UntilNil(t, "the backup has the revision", func() error {
+		a, err := journal.Read(dir)
+		if err == nil {
+			_, err = a.At(rev, nil)
+		}
+		return err
+	})
+}
+
+// addAdministrator creates the user "ops", and returns the environment of its programs.
+func addAdministrator(t *testing.T, n *node) []string {
+	t.Helper()
+	login, errs, status := runs(t, secrets("rw", ""), "", "doozer", "-a", n.addr, "user", "add", "-admin", "ops")
+	assert.Equal(t, 0, status, errs)
+	return []string{"DOOZER_USER=" + strings.TrimSpace(login)}
+}
+
+// A backup continues with a new snapshot under a user that was created while the backup was stopped.
+func TestBackupResumesAsNewUser(t *testing.T) {
+	t.Parallel()
+	n, dir := startGuarded(t, 1)[0], t.TempDir()
+	b := startProgram(t, "doozer-backup", secrets("rw", ""), "the backup", "run", "-d", dir, "-a", n.addr)
+	awaitInBackup(t, dir, set(t, n.c, "/a", client.Missing, "1"))
+	b.Stop()
+
+	set(t, n.c, "/b", client.Missing, "2")
+	env := addAdministrator(t, n)
+	b = startProgram(t, "doozer-backup", env, "the resumed backup", "run", "-d", dir, "-a", n.addr)
+	b.logged(t, "saved a snapshot of the cluster")
+	last := set(t, n.c, "/a", client.Clobber, "3")
+	awaitInBackup(t, dir, last)
+	sameAsNode(t, archive(t, dir), n, last)
+}
+
 // A backup misses no file silently, however briefly its user loses the permission to read it.
 func TestBackupNoticesBriefDenial(t *testing.T) {
 	t.Parallel()
 	n, dir := startGuarded(t, 1)[0], t.TempDir()
-	login, errs, status := runs(t, secrets("rw", ""), "", "doozer", "-a", n.addr, "user", "add", "-admin", "ops")
-	assert.Equal(t, 0, status, errs)
+	env := addAdministrator(t, n)
 	userFile := rights.FilePath("ops")
 	admin, _, err := n.c.Get(timed(t), userFile)
 	assert.Equal(t, nil, err)
 	restricted := strings.Replace(string(admin), "admin\n", "", 1) + "read /app/**\n"
 
-	env := []string{"DOOZER_USER=" + strings.TrimSpace(login)}
 	b := startProgram(t, "doozer-backup", env, "the backup", "run", "-d", dir, "-a", n.addr)
-	awaitSaved := func(rev int64) {
-		t.Helper()
-		poll.Until(t, "the backup has the revision", func() bool {
-			a, err := journal.Read(dir)
-			if err != nil {
-				return false
-			}
-			_, err = a.At(rev, nil)
-			return err == nil
-		})
-	}
-	awaitSaved(set(t, n.c, "/app/a", client.Missing, "1"))
+	awaitInBackup(t, dir, set(t, n.c, "/app/a", client.Missing, "1"))
 
 	// The backup is frozen, so it cannot ask for its permissions while they are restricted.
 	b.Signal(syscall.SIGSTOP)
@@ -50,7 +74,7 @@ func TestBackupNoticesBriefDenial(t *testing.T) {
 		return strings.Count(b.Stderr.String(), "saved a snapshot of the cluster") == 2
 	})
 	last := set(t, n.c, "/app/b", client.Missing, "3")
-	awaitSaved(last)
+	awaitInBackup(t, dir, last)
 	sameAsNode(t, archive(t, dir), n, last)
 
 	set(t, n.c, userFile, client.Clobber, restricted)

@@ -10,7 +10,8 @@ import (
 const (
 	// gatherFrom is the number of sessions from which renewals are batched. With fewer sessions, renewals
 	// would rarely coincide.
-	gatherFrom     = 100
+	gatherFrom = 100
+	// maxRenewalWait equals the libraries' grid of renewals. They take any longer delay for load.
 	maxRenewalWait = 100 * time.Millisecond
 )
 

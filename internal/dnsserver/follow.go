@@ -86,14 +86,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		return
 	}
 
-	if services.IsRelisting(begun) {
-		record, _ := ctl.ParseBegun(begun)
-		founded, err := st.At(record.First)
-		if err != nil { // the history no longer reaches back that far
-			founded = first
-		}
-		z.noteRelisting(record.First, services.Files(s.visible(ctx, founded, st.View()), s.dir), s.zone.Load())
-	}
+	s.noteRelisting(ctx, z, st, first, begun)
 	s.publish(z, warn)
 	for wait.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 		select {
@@ -118,6 +111,20 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		began = time.Now()
 		s.update(ctx, z, v, changed, warn)
 	}
+}
+
+// noteRelisting marks a new zone as incomplete if begun, the content of ctl.Begun, says so. built is
+// the view from which the zone was built.
+func (s *Server) noteRelisting(ctx context.Context, z *zone, st *store.Store, built store.View, begun []byte) {
+	if !services.IsRelisting(begun) {
+		return
+	}
+	record, _ := ctl.ParseBegun(begun)
+	founded, err := st.At(record.First)
+	if err != nil { // the history no longer reaches back that far
+		founded = built
+	}
+	z.markIncomplete(record.First, services.Files(s.visible(ctx, founded, st.View()), s.dir), s.zone.Load())
 }
 
 // awaitDurable waits until clients may see a revision. It returns false if ctx ends first, or the rules

@@ -160,9 +160,9 @@ func (z *zone) find(name string) *node {
 	return nil
 }
 
-// noteRelisting marks a new zone as incomplete. first is the revision with which its cluster began, and
+// markIncomplete marks a new zone as incomplete. first is the revision with which its cluster began, and
 // files are the instances at that revision, or at a later one. z replaces before, which may be nil.
-func (z *zone) noteRelisting(first int64, files iter.Seq[services.File], before *zone) {
+func (z *zone) markIncomplete(first int64, files iter.Seq[services.File], before *zone) {
 	z.isIncomplete, z.first, z.inherited = true, first, make(map[string]bool)
 	z.heldUntil = time.Now().Add(reconnectTime)
 	if before != nil && before.first == first {

@@ -75,8 +75,5 @@ func readRecord(ctx context.Context, c *client.Client) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("/tick/last: %w", err)
 	}
-	if last < 1e9 { // a small number counts periods
-		last *= period
-	}
 	return last, nil
 }

@@ -12,8 +12,7 @@ const db = await Client.fromFile();
 /** Returns the Unix time of the latest run, or 0. */
 async function readRecord() {
   try {
-    const last = Number(BigInt((await db.get("/tick/last")).text)); // BigInt throws if the text is no number
-    return last < 1e9 ? last * period : last; // a small number counts periods
+    return Number(BigInt((await db.get("/tick/last")).text)); // BigInt throws if the text is no number
   } catch (why) {
     if (why instanceof NotFound) return 0;
     throw why;

@@ -19,10 +19,9 @@ db = doozer.Client.from_file()
 def read_record() -> int:
     """Return the Unix time of the latest run, or 0."""
     try:
-        last = int(db.get("/tick/last").text)
+        return int(db.get("/tick/last").text)
     except doozer.NotFound:
         return 0
-    return last * PERIOD if last < 10**9 else last  # a small number counts periods
 
 
 def run_ticks(leadership: doozer.Lock) -> None:

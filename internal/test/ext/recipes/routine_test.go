@@ -23,7 +23,7 @@ func TestTickAfterNewPeriodsAndWrongClocks(t *testing.T) {
 	const midnight, minute, hour = 20000 * 24 * 3600, 60, 3600
 	tickRecipe().inEachLanguage(t, tickVariant, func(c *crew, command []string) {
 		for i, run := range []struct {
-			name, record string // record replaces /tick/last, unless it is empty
+			name         string
 			period       int
 			clock, ticks []int // seconds after midnight
 			warns        bool
@@ -34,13 +34,7 @@ func TestTickAfterNewPeriodsAndWrongClocks(t *testing.T) {
 			{name: "a clock that is a little behind", period: minute, clock: []int{hour + 50, hour + 60, hour + 120}, ticks: []int{hour + 2*minute}},
 			{name: "a clock that is far ahead", period: minute, clock: []int{10 * hour}, ticks: []int{10 * hour}},
 			{name: "a right clock", period: minute, clock: []int{hour + 130, hour + 180}, ticks: []int{hour + 3*minute}, warns: true},
-			{name: "a record that counts periods", record: fmt.Sprintln(midnight/hour + 2), period: hour, clock: []int{2*hour + 5, 3 * hour}, ticks: []int{3 * hour}},
-			{name: "a record that counts shorter periods", record: fmt.Sprint(midnight / minute), period: hour, clock: []int{3*hour + 5, 4 * hour}, ticks: []int{4 * hour}, warns: true},
 		} {
-			if run.record != "" {
-				c.set("/ctl/quota/tick", "1MB") // a time is longer than this record
-				c.set("/tick/last", run.record)
-			}
 			var clock, want []string
 			for _, at := range run.clock {
 				clock = append(clock, fmt.Sprint(midnight+at))

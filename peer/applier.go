@@ -31,8 +31,6 @@ type applier struct {
 	codes   []int32
 	changes []consensus.Membership
 	wrote   bool // A file outside /ctl may have changed. The loop clears this flag.
-	// hasNewRelease says that a node may have registered its release since the loop last looked.
-	hasNewRelease bool
 }
 
 // readRecovery updates two values from the current tree: the durable revision, and the size of the
@@ -108,7 +106,6 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 			}
 		}
 
-		a.hasNewRelease = a.hasNewRelease || mentions(a.paths, "/"+ctl.Version)
 		if mentions(a.paths, ctl.Recovery) {
 			a.applyBatch(e.Seqn)
 			a.readRecovery()

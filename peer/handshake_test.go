@@ -175,6 +175,7 @@ func (v *visitor) nothingMore() {
 func callerHello() *proto.Hello {
 	me := &handshake.Identity{
 		ID:      handshake.NewID(),
+		Release: "v1",
 		Cluster: DefaultCluster,
 		Alpha:   512,
 		Addr:    "127.0.0.1:1",

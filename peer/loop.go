@@ -158,10 +158,6 @@ func (l *loop) applyEntries() (size int) {
 		}
 		codes, changes := l.applier.apply(entries, to)
 		l.machine.Applied(l.now, codes, changes)
-		if l.applier.hasNewRelease {
-			l.applier.hasNewRelease = false
-			l.closeOldLinks()
-		}
 		if len(changes) > 0 {
 			last := changes[len(changes)-1]
 			l.cfg.Log.Info("members change", "members", last.Members, "rev", last.From)

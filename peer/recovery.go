@@ -140,7 +140,7 @@ func (n *node) offerTree(asker *proto.Hello) *proto.Offer {
 	trees := n.trees.Status()
 	return &proto.Offer{
 		Quorum: quorum && !n.isFounding(), Member: member, Highest: recovery.HighestIn(n.st.View()),
-		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), Declares: true, RaiseAbove: recovery.RaiseAbove(v),
+		State: handshake.EncodeState(state), FirstKept: n.st.FirstKept(), RaiseAbove: recovery.RaiseAbove(v),
 		Known: slices.Concat([]string{n.me.Addr}, bootstrap.RegisteredAddrs(v), slices.Collect(maps.Keys(n.contacts.current()))),
 
 		Time:        recovery.TimeIn(v, state.Rev),

@@ -506,6 +506,7 @@ func TestCutOffBeforeRecovery(t *testing.T) {
 		go answerHellos(l,
 			&handshake.Identity{
 				ID:      handshake.NewID(),
+				Release: "v1",
 				Cluster: DefaultCluster,
 				Alpha:   512,
 				Addr:    l.Addr().String(),

@@ -152,6 +152,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 		assert.Equal(t, nil, err)
 		other := &handshake.Identity{
 			ID:      handshake.NewID(),
+			Release: "v1",
 			Cluster: DefaultCluster,
 			Alpha:   dead.Alpha,
 			Addr:    seeds[1],
@@ -169,6 +170,7 @@ func TestSeedsNeverBegan(t *testing.T) {
 		poll.Until(t, "the cluster is founded", func() bool {
 			me := &handshake.Identity{
 				ID:      handshake.NewID(),
+				Release: "v1",
 				Cluster: DefaultCluster,
 				Alpha:   cfg.Alpha,
 				Secrets: access.Open(),

@@ -145,7 +145,6 @@ func (l *loop) installTree(s *snapshot.State) error {
 	if err := l.machine.Restore(l.now, s.Consensus); err != nil {
 		return fmt.Errorf("the tree was replaced, but the snapshot's consensus state cannot be restored: %w", err)
 	}
-	l.closeOldLinks()
 	l.upkept = 0
 	l.cfg.Log.Info("took a snapshot", "rev", s.Consensus.Applied)
 	return nil
@@ -253,18 +252,4 @@ func (l *loop) knownAddresses() []string {
 		seen[addr] = true
 		return known
 	})
-}
-
-// closeOldLinks closes the links to nodes that have registered a release that is too old. At format 0,
-// the handshake cannot recognize such a node before it has registered. They are refused when they return.
-func (l *loop) closeOldLinks() {
-	for _, r := range l.remotes {
-		if r.link == nil {
-			continue
-		}
-		if err := l.me.CheckRegistered(r.id, r.addr); err != nil {
-			l.cfg.Log.Warn("ended a link", "node", r.id, "err", err)
-			l.closeLink(r)
-		}
-	}
 }

@@ -91,7 +91,8 @@ func greetAs(t *testing.T, nc net.Conn, id string, change func(*proto.Hello)) (*
 	t.Helper()
 	conn := proto.NewConn(nc, proto.ConnConfig{})
 	t.Cleanup(func() { conn.Close() })
-	me := &handshake.Identity{ID: id, Cluster: DefaultCluster, Alpha: 512, Addr: strangerAddr, Secrets: access.Open()}
+	me := &handshake.Identity{ID: id, Cluster: DefaultCluster, Alpha: 512, Addr: strangerAddr, Secrets: access.Open(),
+		Release: "v1"}
 	hello := me.Hello()
 	change(hello)
 	value, err := hello.MarshalVT()

@@ -158,6 +158,7 @@ func TestPeerNeedsCertificate(t *testing.T) {
 		} {
 			me := &handshake.Identity{
 				ID:      handshake.NewID(),
+				Release: "v1",
 				Cluster: DefaultCluster,
 				Alpha:   512,
 				Addr:    "127.0.0.1:1",

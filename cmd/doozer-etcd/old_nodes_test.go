@@ -26,8 +26,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// tooOld follows the address of a node that reports v1.9.0, in the gateway's refusal.
-const tooOld = " runs v1.9.0: stop all nodes, or roll to 1.10.0 first"
+// tooOld follows the address of a node that reports v1.10.0, in the gateway's refusal.
+const tooOld = " runs v1.10.0: stop all nodes, or roll to 1.11.0 first"
 
 // oldID is the id of the node that an oldNode stands for.
 const oldID = "OLD"
@@ -39,10 +39,10 @@ func setOldRelease(t *testing.T, admin *client.Client, release string) {
 	assert.Equal(t, nil, err)
 }
 
-// startOldNode returns the address of a node of v1.9.0 in the cluster of admin. It is a relay to admin's
+// startOldNode returns the address of a node of v1.10.0 in the cluster of admin. It is a relay to admin's
 // node, which answers SELF with oldID.
 func startOldNode(t *testing.T, admin *client.Client) string {
-	setOldRelease(t, admin, "v1.9.0")
+	setOldRelease(t, admin, "v1.10.0")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { l.Close() })
@@ -113,7 +113,7 @@ func TestStartAtOldNode(t *testing.T) {
 		return strings.Contains(text, old+tooOld)
 	})
 
-	setOldRelease(t, admin, "v1.10.0")
+	setOldRelease(t, admin, "v1.11.0")
 	assert.Equal(t, nil, <-ended)
 }
 
@@ -150,7 +150,7 @@ func TestFailoverToOldNode(t *testing.T) {
 	code, text := getText(t, "http://"+addr+"/health")
 	assert.T(t, code == http.StatusServiceUnavailable && strings.Contains(text, link.Addr()+tooOld), code, text)
 
-	setOldRelease(t, admin, "v1.10.0")
+	setOldRelease(t, admin, "v1.11.0")
 	checkServes()
 	found, err := user.Get(ctx, "/app/refused")
 	assert.Equal(t, []any{int64(0), nil}, []any{found.Count, err})

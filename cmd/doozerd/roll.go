@@ -85,8 +85,6 @@ func (v *rollVerb) readSettings(c *setup.Cluster) error {
 		return err
 	}
 	v.Members, v.FastWrites = opt.peer.Members, opt.peer.FastWrites
-	v.UsersCloseReads = c.Secret(secretenv.RWVariable) != "" && c.Secret(secretenv.ROVariable) == "" &&
-		!opt.peer.OpenReads && !opt.openWrites
 	if settings.Given(fs)["max-bytes"] {
 		v.MaxBytes = opt.peer.MaxBytes
 	}

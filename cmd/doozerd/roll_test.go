@@ -149,11 +149,11 @@ func TestRollReadsJoin(t *testing.T) {
 			case "join":
 				join(c.Stdout, lines, c.Args[2])
 			case "-v":
-				fmt.Fprintln(c.Stdout, "doozerd v1.10.0")
+				fmt.Fprintln(c.Stdout, "doozerd v1.11.0")
 			case "show":
 				fmt.Fprintln(c.Stdout, "active")
 			case "status":
-				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.10.0"}}`, addr)
+				fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.11.0"}}`, addr)
 			}
 			return nil
 		}
@@ -177,7 +177,7 @@ func TestRollLearnsNameOfBackup(t *testing.T) {
 		case c.Args[1] == "show":
 			fmt.Fprintln(c.Stdout, "active")
 		case c.Args[1] == "status":
-			fmt.Fprint(c.Stdout, `{"addr":"db1:8046","says":{"version":"v1.10.0","recovery":{"backups":[{"name":"a"}]}}}`)
+			fmt.Fprint(c.Stdout, `{"addr":"db1:8046","says":{"version":"v1.11.0","recovery":{"backups":[{"name":"a"}]}}}`)
 		}
 		return nil
 	}
@@ -218,7 +218,7 @@ func TestRollNamesRefusedSettings(t *testing.T) {
 		case "show":
 			fmt.Fprintln(c.Stdout, "active")
 		case "status":
-			fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.10.0"}}`, addrs[0])
+			fmt.Fprintf(c.Stdout, `{"addr":%q,"says":{"version":"v1.11.0"}}`, addrs[0])
 		}
 		return nil
 	}

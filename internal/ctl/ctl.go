@@ -229,10 +229,6 @@ const (
 	// Locks is DurableLocks if the node has a journal, and grants or releases a lock only once that
 	// change is on disk. A recovery reads it in the stored tree.
 	Locks = "locks"
-	// Reads is NewestReads if, in the durable mode, the node's reads wait until the newest state is on
-	// disk, instead of showing an older state. Every node writes it, because nodes of release 1.10.0 answer
-	// writes later while a registered node lacks it.
-	Reads = "reads"
 )
 
 // Certificates is the entry in which a node with TLS says when its certificate and its CAs expire,
@@ -255,10 +251,6 @@ func WholeAddr(addr, full string) string {
 // DurableLocks is what a node writes to its entry Locks if it has a journal, and grants or releases a
 // lock only once that change is on disk.
 const DurableLocks = "durable"
-
-// NewestReads is what a node writes to its entry Reads if, in the durable mode, its reads wait until the
-// newest state is on disk.
-const NewestReads = "newest"
 
 // nextFormat stands between the two numbers in Format.
 const nextFormat = " next "

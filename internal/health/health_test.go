@@ -334,11 +334,11 @@ func TestOldReleaseComesBeforeSilence(t *testing.T) {
 		silent  []int
 		want    Cause
 	}{
-		{"v1.9.0", nil, causeNone},
-		{"v1.9.0", []int{2}, causeOldRelease},
-		{"v1.9.0", []int{1, 2}, causeOldRelease},
-		{"v1.10.0", []int{2}, causeSilent},
-		{"v1.10.0", []int{1, 2}, causeNoMajority},
+		{"v1.10.0", nil, causeNone},
+		{"v1.10.0", []int{2}, causeOldRelease},
+		{"v1.10.0", []int{1, 2}, causeOldRelease},
+		{"v1.11.0", []int{2}, causeSilent},
+		{"v1.11.0", []int{1, 2}, causeNoMajority},
 	} {
 		f := healthy(3)
 		f.Status.Version = c.version

@@ -9,11 +9,11 @@ import (
 
 // Oldest is the oldest release whose nodes can be in one cluster with nodes of this release. A cluster of
 // an older release keeps its data, but has to stop all its nodes for the upgrade.
-const Oldest = "1.10.0"
+const Oldest = "1.11.0"
 
 // Check returns an error with the step to take if the node at addr runs a release before Oldest. version
 // is the text that the node reports, such as "v1.9.0". A build that leads to a release, such as
-// "v1.10.0-DEV+12.gabc", counts as that release. A text without a version proves nothing, and passes.
+// "v1.11.0-DEV+12.gabc", counts as that release. A text without a version proves nothing, and passes.
 func Check(addr, version string) error {
 	if numbers := Numbers(version); numbers == nil || slices.Compare(numbers, Numbers("v"+Oldest)) >= 0 {
 		return nil

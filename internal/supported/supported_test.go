@@ -12,8 +12,8 @@ func TestCheck(t *testing.T) {
 		"v1.9.7+4.g0123456789ab":            true,
 		"v1.2.0-DEV":                        true,
 		"v0.0.0-20261218043100-0123456789a": true,
-		"v1.10.0":                           false,
-		"v1.10.0-DEV+1500.g0123456789ab":    false,
+		"v1.10.0":                           true,
+		"v1.11.0-DEV+1500.g0123456789ab":    false,
 		"v1.11.0":                           false,
 		"v2.0.0":                            false,
 		"unknown":                           false,
@@ -24,7 +24,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestErrorNamesTheStep(t *testing.T) {
-	assert.Equal(t, "a:8046 runs v1.9.0: stop all nodes, or roll to 1.10.0 first", Check("a:8046", "v1.9.0").Error())
-	assert.Equal(t, "a:8046 runs a release before 1.10.0: stop all nodes, or roll to 1.10.0 first",
+	assert.Equal(t, "a:8046 runs v1.9.0: stop all nodes, or roll to 1.11.0 first", Check("a:8046", "v1.9.0").Error())
+	assert.Equal(t, "a:8046 runs a release before 1.11.0: stop all nodes, or roll to 1.11.0 first",
 		(&TooOldError{Addr: "a:8046"}).Error())
 }

@@ -138,8 +138,8 @@ func (cmd *Command) CheckExposure(ctx context.Context, root string, files iter.S
 }
 
 // findExposure describes an exposure, or returns "". An administrator reads the rules, which takes one request
-// for any number of files. Other users cannot, and ask the node. A node that lacks the verb cannot tell, and a
-// user that may not ask cannot write the copies either.
+// for any number of files. Other users cannot, and ask the node. A user that may not ask cannot write the copies
+// either.
 func findExposure(ctx context.Context, c *client.Client, root string, files iter.Seq2[string, string]) (string, error) {
 	has, err := own.Rights(ctx, c)
 	if err != nil {
@@ -147,7 +147,7 @@ func findExposure(ctx context.Context, c *client.Client, root string, files iter
 	}
 	if has != proto.RightsAdmin {
 		found, err := c.FindExposure(ctx, root, files)
-		if errors.Is(err, client.ErrUnknownVerb) || errors.Is(err, client.ErrPermission) {
+		if errors.Is(err, client.ErrPermission) {
 			return "", nil
 		}
 		return found, err

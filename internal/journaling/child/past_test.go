@@ -216,7 +216,7 @@ func TestParts(t *testing.T) {
 func TestOlderNodeGetsNoPart(t *testing.T) {
 	r := readerOf(newJournal(t).dir, os.Executable)
 	_, err := r.ask(t.Context(), question{Rev: 46, Area: "/", Most: 2 * store.EntryWeight})
-	assert.T(t, err != nil && strings.Contains(err.Error(), "the node runs a release before 1.10.0"), err)
+	assert.T(t, err != nil && strings.Contains(err.Error(), "the node runs a release before 1.11.0"), err)
 }
 
 // A process shows its progress before it has the answer, and the node counts that.

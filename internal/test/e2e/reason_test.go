@@ -25,10 +25,6 @@ func TestReasonsInMixedCluster(t *testing.T) {
 	testenv.SkipIfShort(t)
 	old := startNodeOf(t, released(t), nil, "old")
 	next := startNode(t, "new", "-a", old.addr)
-	poll.Until(t, "the tree can have fields", func() bool {
-		format, _ := get(t, next.c, "/ctl/format")
-		return format != "" && format[0] != '0'
-	})
 
 	_, errs := doozerAt(t, old.addr, "put", "-m", "set", "/d/b", "1")
 	assert.Equal(t, "", errs)

@@ -174,16 +174,12 @@ func releasedFile(t *testing.T, name string) string {
 	return filepath.Join(source, "doc", "kubernetes", name)
 }
 
-// testReleasedChart checks that an upgrade from the released chart changes only the nodes' readiness
-// probe, which now waits in every version of Kubernetes. The claim templates are immutable.
+// testReleasedChart checks that an upgrade from the released chart changes nothing. The claim templates
+// are immutable.
 func testReleasedChart(k *tools) {
 	k.helm("install doozer " + releasedFile(k.t, "chart") + " --set tls.enabled=true,backup.enabled=true," +
 		"etcd.enabled=true,etcd.separate.enabled=true,bootstrapOnce=true,global.storageClass=ignored")
 	want := k.objects()
-	nodes := want["StatefulSet/doozer"]
-	nodes.Metadata.Generation++
-	nodes.Spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds = 35
-	want["StatefulSet/doozer"] = nodes
 	k.helm("upgrade doozer chart --reuse-values")
 	assert.Equal(k.t, want, k.objects())
 
@@ -201,7 +197,7 @@ func testProtections(k *tools) {
 	}
 	until := func(release string) string { return k.configValue(secretKey{release + "-doozer-new", "until"}) }
 
-	k.helm("install old " + releasedFile(t, "chart"))
+	k.helm("install old " + releasedFile(t, "chart") + " --set tls.enabled=false,bootstrapOnce=false")
 	k.helm("install new chart")
 	granted := until("new")
 	seconds, err := strconv.ParseInt(granted, 10, 64)

@@ -7,21 +7,21 @@ import (
 	"github.com/ha/doozer/doc"
 )
 
-// The messages, help texts, alerts and manifests of 1.0.0 to 1.10.0 name these pages and sections,
+// The messages, help texts, alerts and manifests of 1.0.0 to 1.11.0 name these pages and sections,
 // and stay in use. Some name them as files or web addresses, so the files must exist, unless a whole
 // page has moved with its anchors. Add those of each release.
 func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 	for name, sections := range map[string]string{
 		"backup":              "copy-the-backup-off-site damage when-the-backup-fails",
 		"bench":               "",
-		"clients":             "failover",
+		"clients":             "failover which-cluster",
 		"commands/doozer":     "doozer-undo",
 		"data-model":          "history",
-		"durability":          "add-data-directories",
-		"etcd":                "a-separate-doozer-etcd certificates when-the-port-does-not-work",
+		"durability":          "add-data-directories diskless-clusters fast-mode",
+		"etcd":                "a-separate-doozer-etcd certificates when-a-server-fails when-the-port-does-not-work",
 		"etcd-api":            "limits",
 		"etcd-move":           "",
-		"guarantees":          "causes-that-hit-all-nodes",
+		"guarantees":          "causes-that-hit-all-nodes the-times-of-a-lock",
 		"guide-configuration": "",
 		"guide-deployment":    "",
 		"guide-election":      "a-cron-job",
@@ -31,7 +31,7 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"kubernetes":          "change-the-number-of-nodes from-bitnamis-chart restore secrets",
 		"maintenance":         "another-data-directory change-a-setting replace-all-machines rolling-restart",
 		"mirrors":             "a-saved-copy",
-		"moving":              "consuls-services",
+		"moving":              "consuls-services from-etcd",
 		"operations":          "checks-for-scripts prometheus-and-grafana",
 		"production":          "if-join-refuses",
 		"proto":               "",
@@ -48,9 +48,9 @@ func TestReleasedLinksKeepTheirTargets(t *testing.T) {
 		"security": `client-files refresh-a-client-file replace-certificates rotate-a-secret rotate-certificates
 			rotate-the-secrets-and-the-ca`,
 		"services":        "alerts dns instances-that-are-gone",
-		"sessions":        "lock-delay lock-failover semaphores",
-		"troubleshooting": "one-machine-is-slow tls-and-secrets",
-		"upgrade":         "finish-the-upgrade",
+		"sessions":        "end-a-session lock-delay lock-failover semaphores",
+		"troubleshooting": "a-node-waits one-machine-is-slow tls-and-secrets",
+		"upgrade":         "finish-the-upgrade from-an-older-release",
 		"upgrade-notes":   "from-100 from-140 from-150 from-160 from-170 from-180 from-190 older-programs-and-files",
 		"upgrade-older":   "from-100 from-110 from-120 from-130 from-140 from-150",
 	} {

@@ -89,10 +89,7 @@ func attachTo(
 		s, err = snapshot.Fetch(ctx, addr, me, 0, base, build)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return s, checkSender(s.Store.View(), s.Sender, addr)
+	return s, err
 }
 
 // checkReads refuses to join a cluster through the node at addr if reads require a secret there, but not

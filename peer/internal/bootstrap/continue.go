@@ -44,7 +44,7 @@ func (s *seeker) updateOffer(ctx context.Context) ownState {
 	}
 
 	// The offer's State stays nil while the journal is being read.
-	offer := &proto.Offer{Known: s.knownAddrs(), Declares: true, SupersededBy: ctl.FormatLine(s.findings.SupersededBy)}
+	offer := &proto.Offer{Known: s.knownAddrs(), SupersededBy: ctl.FormatLine(s.findings.SupersededBy)}
 	offer.AwaitsData = s.cfg.awaitsData(ctx)
 	switch {
 	case o != nil:

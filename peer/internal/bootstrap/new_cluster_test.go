@@ -21,17 +21,16 @@ func TestBoot(t *testing.T) {
 		v := o.Store.View()
 		assert.Equal(t,
 			[]entry{
-				{"/ctl/cal/0", first + 8},
-				{"/ctl/id", first + 7},
-				{"/ctl/name", first + 6},
+				{"/ctl/cal/0", first + 7},
+				{"/ctl/id", first + 6},
+				{"/ctl/name", first + 5},
 				{"/ctl/node/addr", first + 1},
 				{"/ctl/node/format", first + 3},
 				{"/ctl/node/hostname", first + 2},
-				{"/ctl/node/reads", first + 5},
 				{"/ctl/node/version", first + 4},
 			}, entries(t, v))
 
-		assert.Equal(t, first+8+512, v.Applied())
+		assert.Equal(t, first+7+512, v.Applied())
 		assert.Equal(t, v.Applied()+1, o.FirstCommit)
 		id, _ := v.Get(ctl.ID)
 		assert.T(t, handshake.ValidID(string(id)))

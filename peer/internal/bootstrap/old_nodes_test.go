@@ -7,9 +7,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/supported"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
 )
@@ -22,7 +20,7 @@ func TestOldNodeIsNotMissing(t *testing.T) {
 	serving := answerOf("B", proto.Stage_TREE, state)
 	serving.Offer.Quorum = true
 	silent := seedReply{Addr: "c:1", Problem: errors.New("connection refused")}
-	old := seedReply{Addr: "c:1", Problem: fmt.Errorf("refused: %w", &supported.TooOldError{Addr: ":1", Version: "v1.9.0"})}
+	old := seedReply{Addr: "c:1", Problem: fmt.Errorf("refused: %w", &supported.TooOldError{Addr: ":1", Version: "v1.10.0"})}
 	force := recovery.Decision{Force: &recovery.State{First: 1, Rev: 7, Groups: []recovery.JournalGroup{{"A"}}}}
 
 	for _, c := range []struct {
@@ -52,21 +50,10 @@ func TestOldNodeIsNotMissing(t *testing.T) {
 		why.addRound(round)
 		assert.Equal(t, recovery.StartWait, next.Kind)
 		assert.Equal(t, proto.Wait{Cause: proto.ReasonOldRelease,
-			For: "an upgrade: c:1 runs v1.9.0: stop all nodes, or roll to 1.10.0 first"}, why.describe())
+			For: "an upgrade: c:1 runs v1.10.0: stop all nodes, or roll to 1.11.0 first"}, why.describe())
 	}
 
 	// The answers of the others do not end a round in which the old node is slow.
 	assert.T(t, lacksKnown([]seedReply{old}, map[string]bool{"c:1": true}))
 	assert.T(t, !lacksKnown([]seedReply{silent}, map[string]bool{"c:1": true}))
-}
-
-func TestSenderIsKnownByItsRegistration(t *testing.T) {
-	sender, other := handshake.NewID(), handshake.NewID()
-	st := foundAt(t, 1000, []founder{{id: sender, addr: "a:1"}, {id: other, addr: "b:1"}}).Store
-	set(t, st, ctl.NodeFile(sender, ctl.Version), "v1.10.0")
-	set(t, st, ctl.NodeFile(other, ctl.Version), "v1.9.0")
-	assert.Equal(t, nil, checkSender(st.View(), sender, "a:1"))
-
-	err := checkSender(st.View(), other, "b:1")
-	assert.T(t, errors.Is(err, handshake.ErrRefused) && seedReply{Problem: err}.tooOld() != nil, err)
 }

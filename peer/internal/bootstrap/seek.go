@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/health"
-	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/secretenv"
@@ -48,7 +47,6 @@ type seeker struct {
 
 	findings Findings // what the node has learned about its data so far
 	dispute  dispute
-	releases map[string]string // by node id: see noteReleases; it changes only between two rounds
 	// failing is when takeTree began to fail. It is reset when the node chooses a step other than
 	// StartAttach.
 	failing time.Time
@@ -164,7 +162,6 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 			if err == nil {
 				return o, nil
 			}
-			s.noteReleases(err)
 			news, why = nil, reasonAfter(err).describe()
 		case recovery.StartWait:
 			why = s.explainWait(next.Obstacle, own, now).describe()
@@ -352,9 +349,6 @@ func (s *seeker) askOne(ctx context.Context, addr string) seedReply {
 	}
 
 	hello, err := me.Ask(ctx, addr)
-	if err == nil {
-		err = supported.Check(addr, s.releases[hello.Id])
-	}
 	noConn := dialError(err)
 	claimed := addr == s.cfg.Advertise
 	switch {

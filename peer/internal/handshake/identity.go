@@ -109,7 +109,7 @@ func (me *Identity) recoverableCluster() string {
 // for a node that is too old, since it would count that node's journal as available.
 func (me *Identity) completeAnswer(mine, asker *proto.Hello) {
 	mine.SecretChanges = me.Secrets.IsChanging()
-	if me.Offer != nil && asker.Want == NoLink && me.checkRelease(asker) == nil {
+	if me.Offer != nil && asker.Want == NoLink && checkRelease(asker) == nil {
 		mine.Offer = me.Offer(asker)
 	}
 }
@@ -132,7 +132,7 @@ func (me *Identity) checkHello(h *proto.Hello) error {
 	case h.Id == me.ID:
 		return fmt.Errorf("%s is %w", other, ErrItself)
 	}
-	return me.checkRelease(h)
+	return checkRelease(h)
 }
 
 // checkTree returns an error if the node that sent h has a tree of another cluster, and recovery is on

@@ -3,7 +3,6 @@ package handshake
 import (
 	"fmt"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
 )
@@ -46,30 +45,11 @@ func (me *Identity) checkVersion(h *proto.Hello) error {
 }
 
 // checkRelease returns a *supported.TooOldError if the node that sent h runs a release that is too old.
-//
-// Older releases also speak oldestVersion, so the name of the release decides. A node of supported.Oldest
-// or before leaves Hello.Via empty in two cases:
-//
-//   - Its tree has format 0, and recovery is off. The release is then in the tree: see CheckRegistered.
-//   - It has no tree, and offers no data from which a cluster could be recovered. Such a node may copy a
-//     tree. It names its release when it asks for a link, without which it can neither vote nor write.
-func (me *Identity) checkRelease(h *proto.Hello) error {
+// Older releases also speak oldestVersion, so the name of the release decides. Only they send no name.
+func checkRelease(h *proto.Hello) error {
 	err := supported.Check(h.Addr, h.Via)
-	if err == nil && h.Via == "" {
-		err = me.CheckRegistered(h.Id, h.Addr)
-	}
-	if err == nil && Version(h) < oldestVersion {
+	if err == nil && (h.Via == "" || Version(h) < oldestVersion) {
 		return &supported.TooOldError{Addr: h.Addr}
 	}
 	return err
-}
-
-// CheckRegistered returns a *supported.TooOldError if the node with an id has registered a release that
-// is too old in this node's tree. The error calls the node addr.
-func (me *Identity) CheckRegistered(id, addr string) error {
-	if me.Tree == nil {
-		return nil
-	}
-	release, _ := me.Tree().Get(ctl.NodeFile(id, ctl.Version))
-	return supported.Check(addr, string(release))
 }

@@ -8,50 +8,35 @@ import (
 
 	"github.com/bmizerany/assert"
 
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// register gives a node a tree in which the node id has registered a release.
-func register(t *testing.T, me *Identity, id, release string) {
-	st, err := store.New(store.Config{})
-	assert.Equal(t, nil, err)
-	m, err := store.EncodeSet(ctl.NodeFile(id, ctl.Version), []byte(release), store.Missing)
-	assert.Equal(t, nil, err)
-	assert.Equal(t, []error{nil}, st.Apply([]store.Entry{{Seqn: 1, Mutation: m}}, 1, nil))
-	me.Tree = st.View
-}
-
 // The hellos are those that the releases send. A refusal reaches the caller, and no offer is made.
 func TestCallerOfEachRelease(t *testing.T) {
-	const unnamed = "a release before 1.10.0"
+	const unnamed = "a release before 1.11.0"
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {
-			oldest, newest  uint32
-			via, registered string
-			refusedAs       string
+			oldest, newest uint32
+			via, refusedAs string
 		}{
-			{3, 0, "", "", unnamed},
-			{3, 11, "", "", unnamed},
-			{3, 11, "", "v1.7.0", "v1.7.0"},
-			{11, 11, "v1.7.0", "", "v1.7.0"},
-			{11, 12, "v1.9.0", "", "v1.9.0"},
-			{3, 12, "", "v1.9.0", "v1.9.0"},
-			{3, 12, "", "", ""}, // a node without data, or one that has yet to register
-			{3, 12, "", "v1.10.0", ""},
-			{6, 12, "v1.10.0", "", ""},
-			{11, 12, "v1.10.0", "v1.10.0", ""},
-			{3, 13, "v1.12.0", "", ""},
+			{3, 0, "", unnamed},
+			{3, 11, "", unnamed},
+			{11, 11, "v1.7.0", "v1.7.0"},
+			{11, 12, "v1.9.0", "v1.9.0"},
+			{3, 12, "", unnamed},
+			{11, 12, "v1.10.0", "v1.10.0"},
+			{3, 12, "v1.11.0", ""},
+			{3, 12, "our-own-build", ""},
+			{3, 13, "v1.12.0", ""},
 		} {
 			for _, secret := range []string{"", "x"} {
 				caller, listener := nodeOf(t, "A", false), nodeOf(t, "A", false)
 				secrets, err := access.New(secret, "")
 				assert.Equal(t, nil, err)
 				caller.Addr, caller.Secrets, listener.Secrets = "a:1", secrets, secrets
-				register(t, listener, caller.ID, c.registered)
 				offers := 0
 				listener.Offer = func(*proto.Hello) *proto.Offer { offers++; return nil }
 
@@ -63,7 +48,7 @@ func TestCallerOfEachRelease(t *testing.T) {
 					assert.Equal(t, uint32(12), Version(hello), c)
 					continue
 				}
-				want := "a:1 runs " + c.refusedAs + ": stop all nodes, or roll to 1.10.0 first"
+				want := "a:1 runs " + c.refusedAs + ": stop all nodes, or roll to 1.11.0 first"
 				assert.T(t, answered != nil && answered.Error() == want, c, answered)
 				assert.T(t, errors.Is(called, ErrRefused) && strings.HasSuffix(called.Error(), want), c, called)
 				assert.Equal(t, 0, offers, c)

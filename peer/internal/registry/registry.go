@@ -121,7 +121,6 @@ func NewFiles(me *handshake.Identity) []store.File {
 		NewFile(me.ID, ctl.Hostname, hostname),
 		NewFile(me.ID, ctl.Knows, strconv.Itoa(store.Format)),
 		NewFile(me.ID, ctl.Version, me.Release),
-		NewFile(me.ID, ctl.Reads, ctl.NewestReads),
 	}
 	if me.Journal != "" {
 		files = append(files, NewFile(me.ID, ctl.Journal, me.Journal), NewFile(me.ID, ctl.Locks, ctl.DurableLocks))

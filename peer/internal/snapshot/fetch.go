@@ -53,7 +53,6 @@ func Fetch(
 			Store:         st,
 			Consensus:     in.delta.state,
 			From:          addr,
-			Sender:        hello.Id,
 			FirstCommit:   in.firstCommit,
 			Bytes:         in.bytes,
 			SecretChanges: hello.SecretChanges,

@@ -22,6 +22,7 @@ func TestOfferedState(t *testing.T) {
 		identity := func(stage proto.Stage) *handshake.Identity {
 			return &handshake.Identity{
 				ID:      handshake.NewID(),
+				Release: "v1",
 				Cluster: "c",
 				Alpha:   512,
 				Addr:    "127.0.0.1:1",

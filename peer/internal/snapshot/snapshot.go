@@ -45,9 +45,8 @@ const (
 type State struct {
 	Store       *store.Store
 	Consensus   consensus.State
-	From        string       // the address of the node that sent the tree; "" for a new cluster
-	Sender      consensus.ID // the id of that node
-	FirstCommit int64        // the lowest possible revision of a new cluster's first change; 0 if that is past
+	From        string // the address of the node that sent the tree; "" for a new cluster
+	FirstCommit int64  // the lowest possible revision of a new cluster's first change; 0 if that is past
 
 	Bytes int64 // bytes received from the sender
 

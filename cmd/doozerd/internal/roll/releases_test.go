@@ -19,11 +19,11 @@ func TestOldNodeStopsRoll(t *testing.T) {
 		rights  proto.Rights
 		runs    string // the release in the refusal; "": the roll succeeds
 	}{
-		{"v1.9.0", proto.RightsAdmin, "v1.9.0"},
+		{"v1.10.0", proto.RightsAdmin, "v1.10.0"},
 		{"v0.0.0-20991231.e4814d0", "", "v0.0.0-20991231.e4814d0"},
-		{"(devel)", "", "a release before 1.10.0"},
-		{"", "", "a release before 1.10.0"},
-		{"v1.10.0", proto.RightsAdmin, ""},
+		{"(devel)", "", "a release before 1.11.0"},
+		{"", "", "a release before 1.11.0"},
+		{"v1.11.0", proto.RightsAdmin, ""},
 		{"our-own-build", proto.RightsAdmin, ""},
 	} {
 		inVirtualTime(t, func(t *testing.T, s *site) {
@@ -42,7 +42,7 @@ func TestOldNodeStopsRoll(t *testing.T) {
 			dryRun, noLock, without := cfg, cfg, cfg
 			dryRun.DryRun, noLock.NoLock, without.Without = true, true, []string{"c"}
 			for _, cfg := range []Config{cfg, dryRun, noLock, without} {
-				assert.Equal(t, "c:8046 runs "+c.runs+": stop all nodes, or roll to 1.10.0 first\n"+
+				assert.Equal(t, "c:8046 runs "+c.runs+": stop all nodes, or roll to 1.11.0 first\n"+
 					"See doozer help doc/upgrade.md#from-an-older-release\nNothing was changed", fmt.Sprint(Run(t.Context(), cfg)))
 			}
 			assert.Equal(t, []any{"", 0}, []any{s.restarts, len(s.onDisk)})
@@ -56,12 +56,12 @@ func TestOldPackageStopsRoll(t *testing.T) {
 			cfg := s.config("new")
 			cfg.Shell = func(ctx context.Context, c Command) error {
 				if c.Host == host && slices.Contains(c.Args, "-v") {
-					fmt.Fprintln(c.Stdout, "doozerd v1.9.0 (linux)")
+					fmt.Fprintln(c.Stdout, "doozerd v1.10.0 (linux)")
 					return nil
 				}
 				return s.run(ctx, c)
 			}
-			require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), host+" has the package of v1.9.0: install 1.10.0")
+			require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), host+" has the package of v1.10.0: install 1.11.0")
 			assert.Equal(t, []any{"", 0}, []any{s.restarts, len(s.onDisk)})
 		})
 	}

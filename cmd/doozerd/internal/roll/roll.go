@@ -33,8 +33,6 @@ type Config struct {
 	FastWrites bool     // the cluster file's "fast-writes"
 	MaxBytes   int64    // the cluster file's "max-bytes"; 0: none
 	InRotation bool     // the cluster file has old secrets or two CAs
-	// UsersCloseReads is set if the cluster file lets clients without a login read only while there is no user.
-	UsersCloseReads bool
 
 	Backups  []string // the backups' hosts; nil: use the names under which they report
 	Without  []string // the hosts to leave out
@@ -215,7 +213,6 @@ func (r *roller) confirmPlan(ctx context.Context) error {
 		asks bool
 	}{
 		{r.before.describeRemovals(r.Path), r.Attended}, {lowersLimit(r.MaxBytes, r.before.nodes), true},
-		{r.describeLostReaders(ctx), true},
 	} {
 		switch {
 		case risk.text == "":

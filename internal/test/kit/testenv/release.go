@@ -10,7 +10,7 @@ import (
 
 // LatestRelease is the commit of the latest release, the only one that tests build. The Makefile
 // reads this line.
-const LatestRelease = "4b841eecf418c1e05323fc741b6e9856d5ee97ae"
+const LatestRelease = "cbf6511583bf67fd49ad08abe0793e513768db3e"
 
 // NeedsRelease skips a test if this clone does not have the commit of a release.
 func NeedsRelease(t *testing.T, commit string) {

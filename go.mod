@@ -17,7 +17,7 @@ require (
 	github.com/golang/protobuf v1.5.4
 	github.com/kr/pretty v0.3.1
 	github.com/miekg/dns v1.1.76
-	github.com/planetscale/vtprotobuf v0.6.1
+	github.com/planetscale/vtprotobuf v0.6.2
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3
 	github.com/prometheus/common v0.75.0

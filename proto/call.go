@@ -66,6 +66,10 @@ type Call struct {
 	CommandTag []byte
 	Reason     []byte // why the change is made; this field has no bit in Has
 	NoValue    bool   // this field has no bit in Has
+
+	// These fields have no bits in Has.
+	Holder    Request_Holder
+	Instances bool
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -146,6 +150,10 @@ func (c *Call) Decode(frame []byte) error {
 			c.Reason = r.Bytes()
 		case 33:
 			c.NoValue = r.Varint() != 0
+		case 34:
+			c.Holder = Request_Holder(r.Varint())
+		case 35:
+			c.Instances = r.Varint() != 0
 		default:
 			continue
 		}

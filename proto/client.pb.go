@@ -53,6 +53,11 @@ const (
 	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators
 	Request_LOG      Request_Verb = 38 // path: a path or a glob, value: a LogFilter -> value: a LogPage. Both are JSON: see log.go
 	Request_EXPOSURE Request_Verb = 39 // path: the source of a copy or a move, value: its Transfers as JSON -> value: why it would take a file out of a denial, if so
+	Request_COMMIT   Request_Verb = 40 // as TXN, but a change with a revision also fails if its file was deleted after that revision
+	Request_LIST     Request_Verb = 41 // as WALK, but a path without wildcards stands for itself and all files below it
+	Request_FOLLOW   Request_Verb = 42 // as WATCH, with paths as in LIST -> first rev: after which the changes begin; flags VALID. With limit 1, as WAIT
+	Request_REGISTER Request_Verb = 43 // path: of an instance, session, value: a Registration -> rev, value: a RegistrationState. Both are JSON: see registration.go
+	Request_DRAIN    Request_Verb = 44 // value: a DrainRequest -> rev, value: a DrainResult. Both are JSON: see drain.go
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -81,6 +86,11 @@ var (
 		37: "CLIENTS",
 		38: "LOG",
 		39: "EXPOSURE",
+		40: "COMMIT",
+		41: "LIST",
+		42: "FOLLOW",
+		43: "REGISTER",
+		44: "DRAIN",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -106,6 +116,11 @@ var (
 		"CLIENTS":  37,
 		"LOG":      38,
 		"EXPOSURE": 39,
+		"COMMIT":   40,
+		"LIST":     41,
+		"FOLLOW":   42,
+		"REGISTER": 43,
+		"DRAIN":    44,
 		"ACCESS":   99,
 	}
 )
@@ -145,6 +160,66 @@ func (x *Request_Verb) UnmarshalJSON(b []byte) error {
 // Deprecated: Use Request_Verb.Descriptor instead.
 func (Request_Verb) EnumDescriptor() ([]byte, []int) {
 	return file_doozer_client_proto_rawDescGZIP(), []int{0, 0}
+}
+
+// Holder says how the sender of a write relates to the sessions that it ends, and to the locks that it takes from them.
+type Request_Holder int32
+
+const (
+	Request_SELF_HOLDS Request_Holder = 1 // the sender holds them. With the beginning or renewal of a session: it will always say so
+	Request_RUNS       Request_Holder = 2 // another program holds them, and gets time to stop
+	Request_STOPPED    Request_Holder = 3 // another program held them, and has stopped, so the locks pass on at once
+)
+
+// Enum value maps for Request_Holder.
+var (
+	Request_Holder_name = map[int32]string{
+		1: "SELF_HOLDS",
+		2: "RUNS",
+		3: "STOPPED",
+	}
+	Request_Holder_value = map[string]int32{
+		"SELF_HOLDS": 1,
+		"RUNS":       2,
+		"STOPPED":    3,
+	}
+)
+
+func (x Request_Holder) Enum() *Request_Holder {
+	p := new(Request_Holder)
+	*p = x
+	return p
+}
+
+func (x Request_Holder) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Request_Holder) Descriptor() protoreflect.EnumDescriptor {
+	return file_doozer_client_proto_enumTypes[1].Descriptor()
+}
+
+func (Request_Holder) Type() protoreflect.EnumType {
+	return &file_doozer_client_proto_enumTypes[1]
+}
+
+func (x Request_Holder) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Do not use.
+func (x *Request_Holder) UnmarshalJSON(b []byte) error {
+	num, err := protoimpl.X.UnmarshalJSONEnum(x.Descriptor(), b)
+	if err != nil {
+		return err
+	}
+	*x = Request_Holder(num)
+	return nil
+}
+
+// Deprecated: Use Request_Holder.Descriptor instead.
+func (Request_Holder) EnumDescriptor() ([]byte, []int) {
+	return file_doozer_client_proto_rawDescGZIP(), []int{0, 1}
 }
 
 // Part is a bit of Page.parts.
@@ -187,11 +262,11 @@ func (x Page_Part) String() string {
 }
 
 func (Page_Part) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[1].Descriptor()
+	return file_doozer_client_proto_enumTypes[2].Descriptor()
 }
 
 func (Page_Part) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[1]
+	return &file_doozer_client_proto_enumTypes[2]
 }
 
 func (x Page_Part) Number() protoreflect.EnumNumber {
@@ -210,7 +285,7 @@ func (x *Page_Part) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Page_Part.Descriptor instead.
 func (Page_Part) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{1, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2, 0}
 }
 
 // Kind is the operation of a step. SET and DEL have the numbers of the verbs.
@@ -259,11 +334,11 @@ func (x Step_Kind) String() string {
 }
 
 func (Step_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[2].Descriptor()
+	return file_doozer_client_proto_enumTypes[3].Descriptor()
 }
 
 func (Step_Kind) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[2]
+	return &file_doozer_client_proto_enumTypes[3]
 }
 
 func (x Step_Kind) Number() protoreflect.EnumNumber {
@@ -282,7 +357,7 @@ func (x *Step_Kind) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Kind.Descriptor instead.
 func (Step_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{2, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3, 0}
 }
 
 // Property is what a COMPARE or COMPARE_RANGE compares.
@@ -325,11 +400,11 @@ func (x Step_Property) String() string {
 }
 
 func (Step_Property) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[3].Descriptor()
+	return file_doozer_client_proto_enumTypes[4].Descriptor()
 }
 
 func (Step_Property) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[3]
+	return &file_doozer_client_proto_enumTypes[4]
 }
 
 func (x Step_Property) Number() protoreflect.EnumNumber {
@@ -348,7 +423,7 @@ func (x *Step_Property) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Property.Descriptor instead.
 func (Step_Property) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{2, 1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3, 1}
 }
 
 // Order is a bit of Step.is.
@@ -388,11 +463,11 @@ func (x Step_Order) String() string {
 }
 
 func (Step_Order) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[4].Descriptor()
+	return file_doozer_client_proto_enumTypes[5].Descriptor()
 }
 
 func (Step_Order) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[4]
+	return &file_doozer_client_proto_enumTypes[5]
 }
 
 func (x Step_Order) Number() protoreflect.EnumNumber {
@@ -411,7 +486,7 @@ func (x *Step_Order) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Step_Order.Descriptor instead.
 func (Step_Order) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{2, 2}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3, 2}
 }
 
 // Err is the reason why a request failed.
@@ -475,11 +550,11 @@ func (x Response_Err) String() string {
 }
 
 func (Response_Err) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[5].Descriptor()
+	return file_doozer_client_proto_enumTypes[6].Descriptor()
 }
 
 func (Response_Err) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[5]
+	return &file_doozer_client_proto_enumTypes[6]
 }
 
 func (x Response_Err) Number() protoreflect.EnumNumber {
@@ -498,7 +573,7 @@ func (x *Response_Err) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Response_Err.Descriptor instead.
 func (Response_Err) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{3, 0}
+	return file_doozer_client_proto_rawDescGZIP(), []int{4, 0}
 }
 
 // Flag is a bit of Response.flags.
@@ -547,11 +622,11 @@ func (x Response_Flag) String() string {
 }
 
 func (Response_Flag) Descriptor() protoreflect.EnumDescriptor {
-	return file_doozer_client_proto_enumTypes[6].Descriptor()
+	return file_doozer_client_proto_enumTypes[7].Descriptor()
 }
 
 func (Response_Flag) Type() protoreflect.EnumType {
-	return &file_doozer_client_proto_enumTypes[6]
+	return &file_doozer_client_proto_enumTypes[7]
 }
 
 func (x Response_Flag) Number() protoreflect.EnumNumber {
@@ -570,7 +645,7 @@ func (x *Response_Flag) UnmarshalJSON(b []byte) error {
 
 // Deprecated: Use Response_Flag.Descriptor instead.
 func (Response_Flag) EnumDescriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{3, 1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{4, 1}
 }
 
 // Request is one frame from a client. Unknown fields, and fields that the verb does not use, are ignored.
@@ -587,21 +662,23 @@ type Request struct {
 	Session       *string                `protobuf:"bytes,16,opt,name=session" json:"session,omitempty"`
 	Local         *bool                  `protobuf:"varint,17,opt,name=local" json:"local,omitempty"` // read what this node has, at once
 	Steps         []*Step                `protobuf:"bytes,18,rep,name=steps" json:"steps,omitempty"`
-	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                         // of a write: answer when a majority of the journals has it on disk. Of WALK: say whether they have the files
-	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                          // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
-	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                // of WALK: a part of the files, together with their number
-	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                               // asks for a fuller response. GET adds the fields from 16 to 26. STAT adds lifetime and time_left. TXN adds len, the number of deleted files outside /ctl, if the node knows it
-	Id            []byte                 `protobuf:"bytes,23,opt,name=id" json:"id,omitempty"`                                    // of a write, with stamp: 16 to 64 random bytes. All attempts with this id together write once
-	Stamp         []byte                 `protobuf:"bytes,24,opt,name=stamp" json:"stamp,omitempty"`                              // with id: a Response.stamp from before the first attempt. Of any request, even empty: answer with stamp and spread_ms
-	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                       // of WATCH: events also have the file that the change replaced or deleted
-	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`                             // of WATCH: end after the changes up to this revision
-	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`                             // of WALK, for a queue: only the file with this revision and as many before it as may hold; 0: only the first. Of WAIT: answer when that file holds, or is gone
-	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`                               // of a read with rev: if the history of the node does not go back so far, answer from its journal. Of REV with path: answer with the latest change at or below it
-	Time          *int64                 `protobuf:"varint,29,opt,name=time" json:"time,omitempty"`                               // of REV: answer with the revision at this time, in milliseconds since 1970
-	SameRights    *bool                  `protobuf:"varint,30,opt,name=same_rights,json=sameRights" json:"same_rights,omitempty"` // of WATCH: end with TOO_LATE if what the user may read of the glob changes at or after the first revision
-	CommandTag    []byte                 `protobuf:"bytes,31,opt,name=command_tag,json=commandTag" json:"command_tag,omitempty"`  // of TXN: up to 20 bytes that are kept with each of its changes, in the origin
-	Reason        []byte                 `protobuf:"bytes,32,opt,name=reason" json:"reason,omitempty"`                            // of SET, DEL, ESET and TXN: why the change is made, in up to 800 bytes of UTF-8. LOG returns it
-	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`          // asks GET to leave out the value
+	Durable       *bool                  `protobuf:"varint,19,opt,name=durable" json:"durable,omitempty"`                          // of a write: answer when a majority of the journals has it on disk. Of WALK: say whether they have the files
+	Journal       *string                `protobuf:"bytes,20,opt,name=journal" json:"journal,omitempty"`                           // of SELF: the caller writes the journal with this id. If the response has at, the journal is wrong unless it has a later revision
+	Page          *Page                  `protobuf:"bytes,21,opt,name=page" json:"page,omitempty"`                                 // of WALK: a part of the files, together with their number
+	Full          *bool                  `protobuf:"varint,22,opt,name=full" json:"full,omitempty"`                                // asks for a fuller response. GET adds the fields from 16 to 26. STAT adds lifetime and time_left. TXN adds len, the number of deleted files outside /ctl, if the node knows it
+	Id            []byte                 `protobuf:"bytes,23,opt,name=id" json:"id,omitempty"`                                     // of a write, with stamp: 16 to 64 random bytes. All attempts with this id together write once
+	Stamp         []byte                 `protobuf:"bytes,24,opt,name=stamp" json:"stamp,omitempty"`                               // with id: a Response.stamp from before the first attempt. Of any request, even empty: answer with stamp and spread_ms
+	Previous      *bool                  `protobuf:"varint,25,opt,name=previous" json:"previous,omitempty"`                        // of WATCH: events also have the file that the change replaced or deleted
+	Until         *int64                 `protobuf:"varint,26,opt,name=until" json:"until,omitempty"`                              // of WATCH: end after the changes up to this revision
+	Place         *int64                 `protobuf:"varint,27,opt,name=place" json:"place,omitempty"`                              // of WALK, for a queue: only the file with this revision and as many before it as may hold; 0: only the first. Of WAIT: answer when that file holds, or is gone
+	Past          *bool                  `protobuf:"varint,28,opt,name=past" json:"past,omitempty"`                                // of a read with rev: if the history of the node does not go back so far, answer from its journal. Of REV with path: answer with the latest change at or below it
+	Time          *int64                 `protobuf:"varint,29,opt,name=time" json:"time,omitempty"`                                // of REV: answer with the revision at this time, in milliseconds since 1970
+	SameRights    *bool                  `protobuf:"varint,30,opt,name=same_rights,json=sameRights" json:"same_rights,omitempty"`  // of WATCH: only nodes of release 1.11.0 read it. They need it to end the watch when the user's permissions change
+	CommandTag    []byte                 `protobuf:"bytes,31,opt,name=command_tag,json=commandTag" json:"command_tag,omitempty"`   // of TXN: up to 20 bytes that are kept with each of its changes, in the origin
+	Reason        []byte                 `protobuf:"bytes,32,opt,name=reason" json:"reason,omitempty"`                             // of SET, DEL, ESET and TXN: why the change is made, in up to 800 bytes of UTF-8. LOG returns it
+	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`           // asks GET to leave out the value
+	Holder        *Request_Holder        `protobuf:"varint,34,opt,name=holder,enum=doozer.Request_Holder" json:"holder,omitempty"` // of a write
+	Instances     *bool                  `protobuf:"varint,35,opt,name=instances" json:"instances,omitempty"`                      // of LIST and FOLLOW: each file has Response.instance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,6 +895,129 @@ func (x *Request) GetNoValue() bool {
 	return false
 }
 
+func (x *Request) GetHolder() Request_Holder {
+	if x != nil && x.Holder != nil {
+		return *x.Holder
+	}
+	return Request_SELF_HOLDS
+}
+
+func (x *Request) GetInstances() bool {
+	if x != nil && x.Instances != nil {
+		return *x.Instances
+	}
+	return false
+}
+
+// Instance is the value of a file, read as the registration of a server.
+type Instance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       *string                `protobuf:"bytes,1,opt,name=address" json:"address,omitempty"` // host:port, or only the host if there is no port. An IPv6 address has brackets
+	Host          *string                `protobuf:"bytes,2,opt,name=host" json:"host,omitempty"`       // an IP address without brackets, or a host name in lower case
+	Port          *int32                 `protobuf:"varint,3,opt,name=port" json:"port,omitempty"`      // 0: none
+	Priority      *int32                 `protobuf:"varint,4,opt,name=priority" json:"priority,omitempty"`
+	Weight        *int32                 `protobuf:"varint,5,opt,name=weight" json:"weight,omitempty"`
+	Tags          []string               `protobuf:"bytes,6,rep,name=tags" json:"tags,omitempty"`
+	Rank          *int32                 `protobuf:"varint,7,opt,name=rank" json:"rank,omitempty"`        // the instances of a service with the lowest rank are active, and the others are standbys
+	Share         *int32                 `protobuf:"varint,8,opt,name=share" json:"share,omitempty"`      // its part of the requests among the active instances, at least 1
+	Unusable      *string                `protobuf:"bytes,9,opt,name=unusable" json:"unusable,omitempty"` // why the value names no server. The other fields are missing then
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Instance) Reset() {
+	*x = Instance{}
+	mi := &file_doozer_client_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Instance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Instance) ProtoMessage() {}
+
+func (x *Instance) ProtoReflect() protoreflect.Message {
+	mi := &file_doozer_client_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Instance.ProtoReflect.Descriptor instead.
+func (*Instance) Descriptor() ([]byte, []int) {
+	return file_doozer_client_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Instance) GetAddress() string {
+	if x != nil && x.Address != nil {
+		return *x.Address
+	}
+	return ""
+}
+
+func (x *Instance) GetHost() string {
+	if x != nil && x.Host != nil {
+		return *x.Host
+	}
+	return ""
+}
+
+func (x *Instance) GetPort() int32 {
+	if x != nil && x.Port != nil {
+		return *x.Port
+	}
+	return 0
+}
+
+func (x *Instance) GetPriority() int32 {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
+	}
+	return 0
+}
+
+func (x *Instance) GetWeight() int32 {
+	if x != nil && x.Weight != nil {
+		return *x.Weight
+	}
+	return 0
+}
+
+func (x *Instance) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Instance) GetRank() int32 {
+	if x != nil && x.Rank != nil {
+		return *x.Rank
+	}
+	return 0
+}
+
+func (x *Instance) GetShare() int32 {
+	if x != nil && x.Share != nil {
+		return *x.Share
+	}
+	return 0
+}
+
+func (x *Instance) GetUnusable() string {
+	if x != nil && x.Unusable != nil {
+		return *x.Unusable
+	}
+	return ""
+}
+
 // Page selects a part of the files that a WALK finds. Request.limit is the number of files.
 type Page struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -832,7 +1032,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_doozer_client_proto_msgTypes[1]
+	mi := &file_doozer_client_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +1044,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_client_proto_msgTypes[1]
+	mi := &file_doozer_client_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +1057,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{1}
+	return file_doozer_client_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Page) GetFrom() string {
@@ -913,7 +1113,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_doozer_client_proto_msgTypes[2]
+	mi := &file_doozer_client_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -925,7 +1125,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_client_proto_msgTypes[2]
+	mi := &file_doozer_client_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -938,7 +1138,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{2}
+	return file_doozer_client_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Step) GetKind() Step_Kind {
@@ -1019,13 +1219,14 @@ type Response struct {
 	At            *int64                 `protobuf:"varint,19,opt,name=at" json:"at,omitempty"`                             // of a GET with Request.full: the revision of the state that was read; of some errors: see doc/proto.md
 	Previous      *Response              `protobuf:"bytes,25,opt,name=previous" json:"previous,omitempty"`                  // of an event: the file before the change, with value, rev, origin, created and writes
 	Changed       *int64                 `protobuf:"varint,26,opt,name=changed" json:"changed,omitempty"`                   // with at, and in the first response with a page: the latest change of a file in that directory
-	Lifetime      *int64                 `protobuf:"varint,30,opt,name=lifetime" json:"lifetime,omitempty"`                 // of a STAT with Request.full and without rev: in milliseconds; missing if the file has none
+	Lifetime      *int64                 `protobuf:"varint,30,opt,name=lifetime" json:"lifetime,omitempty"`                 // of a STAT with Request.full and without rev: in milliseconds; missing if the file has none. Of a write: how long the locks that it has taken still block
 	TimeLeft      *int64                 `protobuf:"varint,31,opt,name=time_left,json=timeLeft" json:"time_left,omitempty"` // with lifetime: the file stays at least so many milliseconds
 	Sick          *bool                  `protobuf:"varint,32,opt,name=sick" json:"sick,omitempty"`                         // of any response: a majority of the members calls this node sick, so prefer another one
 	Stamp         []byte                 `protobuf:"bytes,33,opt,name=stamp" json:"stamp,omitempty"`                        // for Request.stamp; missing if the cluster ignores ids
 	Recorded      *bool                  `protobuf:"varint,34,opt,name=recorded" json:"recorded,omitempty"`                 // of a write with an id: this is the result of all its attempts
 	SpreadMs      *int32                 `protobuf:"varint,35,opt,name=spread_ms,json=spreadMs" json:"spread_ms,omitempty"` // the time over which the clients of this node spread their moves to other nodes
 	Crowded       *bool                  `protobuf:"varint,36,opt,name=crowded" json:"crowded,omitempty"`                   // of any response: this node has far more than its share of the clients, so this one should move
+	Instance      *Instance              `protobuf:"bytes,37,opt,name=instance" json:"instance,omitempty"`                  // for Request.instances; missing for a deletion
 	ErrCode       *Response_Err          `protobuf:"varint,100,opt,name=err_code,json=errCode,enum=doozer.Response_Err" json:"err_code,omitempty"`
 	ErrDetail     *string                `protobuf:"bytes,101,opt,name=err_detail,json=errDetail" json:"err_detail,omitempty"`
 	Reason        *string                `protobuf:"bytes,102,opt,name=reason" json:"reason,omitempty"` // a stable name for the cause, if err_code has several: see reasons.go
@@ -1035,7 +1236,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_doozer_client_proto_msgTypes[3]
+	mi := &file_doozer_client_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1248,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_doozer_client_proto_msgTypes[3]
+	mi := &file_doozer_client_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1261,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_doozer_client_proto_rawDescGZIP(), []int{3}
+	return file_doozer_client_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Response) GetTag() int32 {
@@ -1196,6 +1397,13 @@ func (x *Response) GetCrowded() bool {
 	return false
 }
 
+func (x *Response) GetInstance() *Instance {
+	if x != nil {
+		return x.Instance
+	}
+	return nil
+}
+
 func (x *Response) GetErrCode() Response_Err {
 	if x != nil && x.ErrCode != nil {
 		return *x.ErrCode
@@ -1221,7 +1429,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\x95\a\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\xcf\b\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1250,7 +1458,9 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\vcommand_tag\x18\x1f \x01(\fR\n" +
 	"commandTag\x12\x16\n" +
 	"\x06reason\x18  \x01(\fR\x06reason\x12\x19\n" +
-	"\bno_value\x18! \x01(\bR\anoValue\"\xfd\x01\n" +
+	"\bno_value\x18! \x01(\bR\anoValue\x12.\n" +
+	"\x06holder\x18\" \x01(\x0e2\x16.doozer.Request.HolderR\x06holder\x12\x1c\n" +
+	"\tinstances\x18# \x01(\bR\tinstances\"\xb8\x02\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1279,7 +1489,29 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x03LOG\x10&\x12\f\n" +
 	"\bEXPOSURE\x10'\x12\n" +
 	"\n" +
-	"\x06ACCESS\x10c\"\xbb\x01\n" +
+	"\x06COMMIT\x10(\x12\b\n" +
+	"\x04LIST\x10)\x12\n" +
+	"\n" +
+	"\x06FOLLOW\x10*\x12\f\n" +
+	"\bREGISTER\x10+\x12\t\n" +
+	"\x05DRAIN\x10,\x12\n" +
+	"\n" +
+	"\x06ACCESS\x10c\"/\n" +
+	"\x06Holder\x12\x0e\n" +
+	"\n" +
+	"SELF_HOLDS\x10\x01\x12\b\n" +
+	"\x04RUNS\x10\x02\x12\v\n" +
+	"\aSTOPPED\x10\x03\"\xda\x01\n" +
+	"\bInstance\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04port\x18\x03 \x01(\x05R\x04port\x12\x1a\n" +
+	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12\x16\n" +
+	"\x06weight\x18\x05 \x01(\x05R\x06weight\x12\x12\n" +
+	"\x04tags\x18\x06 \x03(\tR\x04tags\x12\x12\n" +
+	"\x04rank\x18\a \x01(\x05R\x04rank\x12\x14\n" +
+	"\x05share\x18\b \x01(\x05R\x05share\x12\x1a\n" +
+	"\bunusable\x18\t \x01(\tR\bunusable\"\xbb\x01\n" +
 	"\x04Page\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -1322,7 +1554,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\xd2\x06\n" +
+	"\x03NOT\x10\b\"\x80\a\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1342,7 +1574,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x05stamp\x18! \x01(\fR\x05stamp\x12\x1a\n" +
 	"\brecorded\x18\" \x01(\bR\brecorded\x12\x1b\n" +
 	"\tspread_ms\x18# \x01(\x05R\bspreadMs\x12\x18\n" +
-	"\acrowded\x18$ \x01(\bR\acrowded\x12/\n" +
+	"\acrowded\x18$ \x01(\bR\acrowded\x12,\n" +
+	"\binstance\x18% \x01(\v2\x10.doozer.InstanceR\binstance\x12/\n" +
 	"\berr_code\x18d \x01(\x0e2\x14.doozer.Response.ErrR\aerrCode\x12\x1d\n" +
 	"\n" +
 	"err_detail\x18e \x01(\tR\terrDetail\x12\x16\n" +
@@ -1383,34 +1616,38 @@ func file_doozer_client_proto_rawDescGZIP() []byte {
 	return file_doozer_client_proto_rawDescData
 }
 
-var file_doozer_client_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_doozer_client_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_doozer_client_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_doozer_client_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_doozer_client_proto_goTypes = []any{
-	(Request_Verb)(0),  // 0: doozer.Request.Verb
-	(Page_Part)(0),     // 1: doozer.Page.Part
-	(Step_Kind)(0),     // 2: doozer.Step.Kind
-	(Step_Property)(0), // 3: doozer.Step.Property
-	(Step_Order)(0),    // 4: doozer.Step.Order
-	(Response_Err)(0),  // 5: doozer.Response.Err
-	(Response_Flag)(0), // 6: doozer.Response.Flag
-	(*Request)(nil),    // 7: doozer.Request
-	(*Page)(nil),       // 8: doozer.Page
-	(*Step)(nil),       // 9: doozer.Step
-	(*Response)(nil),   // 10: doozer.Response
+	(Request_Verb)(0),   // 0: doozer.Request.Verb
+	(Request_Holder)(0), // 1: doozer.Request.Holder
+	(Page_Part)(0),      // 2: doozer.Page.Part
+	(Step_Kind)(0),      // 3: doozer.Step.Kind
+	(Step_Property)(0),  // 4: doozer.Step.Property
+	(Step_Order)(0),     // 5: doozer.Step.Order
+	(Response_Err)(0),   // 6: doozer.Response.Err
+	(Response_Flag)(0),  // 7: doozer.Response.Flag
+	(*Request)(nil),     // 8: doozer.Request
+	(*Instance)(nil),    // 9: doozer.Instance
+	(*Page)(nil),        // 10: doozer.Page
+	(*Step)(nil),        // 11: doozer.Step
+	(*Response)(nil),    // 12: doozer.Response
 }
 var file_doozer_client_proto_depIdxs = []int32{
 	0,  // 0: doozer.Request.verb:type_name -> doozer.Request.Verb
-	9,  // 1: doozer.Request.steps:type_name -> doozer.Step
-	8,  // 2: doozer.Request.page:type_name -> doozer.Page
-	2,  // 3: doozer.Step.kind:type_name -> doozer.Step.Kind
-	3,  // 4: doozer.Step.of:type_name -> doozer.Step.Property
-	10, // 5: doozer.Response.previous:type_name -> doozer.Response
-	5,  // 6: doozer.Response.err_code:type_name -> doozer.Response.Err
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	11, // 1: doozer.Request.steps:type_name -> doozer.Step
+	10, // 2: doozer.Request.page:type_name -> doozer.Page
+	1,  // 3: doozer.Request.holder:type_name -> doozer.Request.Holder
+	3,  // 4: doozer.Step.kind:type_name -> doozer.Step.Kind
+	4,  // 5: doozer.Step.of:type_name -> doozer.Step.Property
+	12, // 6: doozer.Response.previous:type_name -> doozer.Response
+	9,  // 7: doozer.Response.instance:type_name -> doozer.Instance
+	6,  // 8: doozer.Response.err_code:type_name -> doozer.Response.Err
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_doozer_client_proto_init() }
@@ -1423,8 +1660,8 @@ func file_doozer_client_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doozer_client_proto_rawDesc), len(file_doozer_client_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   4,
+			NumEnums:      8,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

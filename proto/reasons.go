@@ -14,8 +14,9 @@ const (
 	ReasonDenied         Reason = "PERMISSION_DENIED" // the request needs a secret, or another one
 	ReasonNoJournals     Reason = "NO_JOURNALS"       // a durable write needs journals
 	ReasonValueTooLarge  Reason = "VALUE_TOO_LARGE"   // above MaxValue
-	ReasonOldNodes       Reason = "OLD_NODES"         // the write needs a newer format of mutations
+	ReasonOldNodes       Reason = "OLD_NODES"         // the request needs nodes of a newer release
 	ReasonStaleStamp     Reason = "STALE_STAMP"       // this attempt wrote nothing; earlier ones may have
+	ReasonLockHeld       Reason = "LOCK_HELD"         // the write would take a lock from a holder without time to stop
 	ReasonRecovered      Reason = "RECOVERED"         // the watch cannot cross a recovery
 	ReasonRightsChanged  Reason = "RIGHTS_CHANGED"    // the read permissions of the watch's user have changed
 )

@@ -82,14 +82,17 @@ var protocol = Table{[Limit]Info{
 	proto.Request_STAT:   {Access: ReadAccess, Does: Reads, Revision: true, Repeatable: true},
 	proto.Request_GETDIR: {Access: ReadAccess, Does: Reads, Repeatable: true},
 	proto.Request_WALK:   {Access: ReadAccess, Does: Reads, Revision: true, Repeatable: true},
+	proto.Request_LIST:   {Access: ReadAccess, Does: Reads, Revision: true, Repeatable: true},
 	proto.Request_REV:    {Access: NoAccess, Does: Reads, Revision: true, Repeatable: true},
 
-	proto.Request_WAIT:  {Access: ReadAccess, Does: Follows, Revision: true, Repeatable: true},
-	proto.Request_WATCH: {Access: ReadAccess, Does: Follows, Revision: true, Repeatable: true},
+	proto.Request_WAIT:   {Access: ReadAccess, Does: Follows, Revision: true, Repeatable: true},
+	proto.Request_WATCH:  {Access: ReadAccess, Does: Follows, Revision: true, Repeatable: true},
+	proto.Request_FOLLOW: {Access: ReadAccess, Does: Follows, Revision: true, Repeatable: true},
 
 	proto.Request_SET:     {Access: WriteAccess, Does: Writes, Revision: true},
 	proto.Request_DEL:     {Access: WriteAccess, Does: Writes},
 	proto.Request_TXN:     {Access: WriteAccess, Does: Writes, Revision: true},
+	proto.Request_COMMIT:  {Access: WriteAccess, Does: Writes, Revision: true},
 	proto.Request_ESET:    {Access: WriteAccess, Does: Writes, Revision: true},
 	proto.Request_CHECKIN: {Access: WriteAccess, Does: Writes}, // the client repeats it only to renew a session
 	proto.Request_NOP:     {Access: WriteAccess, Does: Writes, Repeatable: true},

@@ -10,11 +10,6 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// ErrNoLockDelay is never returned: a cluster raises its format by itself when a lock-delay needs that.
-//
-// Deprecated: [Session.DelayExpiry] works in every cluster.
-var ErrNoLockDelay = errors.New("a lock-delay needs /ctl/format 1 or higher")
-
 // lockDelay is how much longer than its lease the cluster keeps a session that is not renewed: see
 // Session.DelayExpiry. The session's files stay first in their lock queues for that time, so waiting
 // sessions need not know about the delay.

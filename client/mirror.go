@@ -38,8 +38,6 @@ type Mirror struct {
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
 	pattern        store.Glob  // the compiled glob
 	isMissReported atomic.Bool
-	startCanceled  atomic.Value // the Done channel of the start's context, unless that has a deadline
-	lateErrCalls   atomic.Int64 // the number of calls of Err since that context was cancelled
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
 	check   MirrorCheck[any] // validates each new view; may be nil
@@ -103,9 +101,6 @@ func (c *Client) startWatchedMirror(ctx context.Context, glob string, check Mirr
 	if err != nil {
 		m.stop()
 		return nil, m.startError(ctx, err)
-	}
-	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
-		m.startCanceled.Store(ctx.Done())
 	}
 	return m, nil
 }
@@ -233,9 +228,6 @@ func (m *Mirror) Done() <-chan struct{} { return m.done }
 // client, and [ErrLost] when a Pinned client has lost its connection.
 func (m *Mirror) Err() error {
 	_, _, err := m.latestState()
-	if err == nil {
-		m.checkAwaitedEnd()
-	}
 	return err
 }
 

@@ -163,24 +163,6 @@ func (m *Mirror) checkCovered(path string) {
 	}
 }
 
-// pollsOfStuckLoop is the number of calls of Mirror.Err that indicate a loop. A program that is stopping
-// asks once or twice.
-const pollsOfStuckLoop = 5
-
-// checkAwaitedEnd warns if the program keeps asking whether a mirror has ended after it has cancelled
-// the context of the start, as at SIGTERM. A loop that waits for that end never stops. A context with a
-// deadline was evidently meant for the start alone.
-func (m *Mirror) checkAwaitedEnd() {
-	canceled, _ := m.startCanceled.Load().(<-chan struct{})
-	select {
-	case <-canceled:
-		if m.lateErrCalls.Add(1) == pollsOfStuckLoop {
-			m.mistakes.warnOnce("a mirror outlives the context of its start: call Close, or test the context's Err", "glob", m.glob)
-		}
-	default:
-	}
-}
-
 // explainBadPath adds the cause to a node's refusal of a path or a glob, which has only the code.
 func explainBadPath(err error, path string, isGlob bool) error {
 	if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Code != ErrBadPath.Code {

@@ -78,19 +78,6 @@ var slips = map[string]slip{
 		m.Get("/pay")
 		return err
 	}},
-	"Mirror.Err after SIGTERM": {"outlives the context", func(ctx context.Context, c *Client) error {
-		ctx, signal := context.WithCancel(ctx)
-		defer signal()
-		m, err := c.Mirror(ctx, "/flags/**")
-		if err != nil {
-			return err
-		}
-		signal()
-		for i := 0; i < 10 && err == nil; i++ {
-			err = m.Err()
-		}
-		return err
-	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
 		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
 		if err != nil {

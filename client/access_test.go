@@ -70,7 +70,7 @@ func TestAccessDuringMove(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		hold := make(chan struct{})
 		w.guarded(func(addr string, q *proto.Request) {
 			if addr == "b:1" && q.GetVerb() == proto.Request_REV {
@@ -78,7 +78,7 @@ func TestAccessDuringMove(t *testing.T) {
 			}
 		})
 
-		c.conns.suggestMove(c.conns.current.Load())
+		c.conns.SuggestMove(c.conns.Current())
 		synctest.Wait() // b has received the majority check, but has not answered
 		assert.Equal(t, nil, c.Access(t.Context(), "s"))
 		assert.Equal(t, nil, c.Nop(t.Context()))

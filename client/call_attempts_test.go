@@ -2,14 +2,12 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/proto"
 )
@@ -48,7 +46,7 @@ func TestRecordedErrorSettlesWrite(t *testing.T) {
 			w.killInWrite()
 			w.onSet(w.other, refusedWith(want, true))
 			_, err := w.set()
-			assert.T(t, errors.Is(err, want) && isUnknown(err) == isUnknown(want), err)
+			assert.T(t, errors.Is(err, want) && conn.IsUnknown(err) == conn.IsUnknown(want), err)
 			w.expectSent(t, 1, "first", "first")
 		})
 	}
@@ -67,7 +65,7 @@ func TestRefusedResendSettlesNothing(t *testing.T) {
 			w.killInWrite()
 			w.onSet(w.other, refused)
 			took, err := w.set()
-			assert.T(t, isUnknown(err) && errors.Is(err, ErrLost) && !errors.Is(err, refusal), err)
+			assert.T(t, conn.IsUnknown(err) && errors.Is(err, ErrLost) && !errors.Is(err, refusal), err)
 			stamps, ids := w.sent()
 			assert.Equal(t, []any{resendFor, 1}, []any{took, ids})
 			require.Less(t, len(stamps), 30)
@@ -99,7 +97,7 @@ func TestEndOfResending(t *testing.T) {
 			}
 			begun := time.Now()
 			_, err := w.c.Set(ctx, "/x", Clobber, nil)
-			assert.T(t, isUnknown(err) && errors.Is(err, c.want), err)
+			assert.T(t, conn.IsUnknown(err) && errors.Is(err, c.want), err)
 			assert.Equal(t, c.took, time.Since(begun).Round(time.Second))
 		})
 	}
@@ -131,7 +129,7 @@ func TestStaleResendLeavesOutcomeUnknown(t *testing.T) {
 		w.killInWrite()
 		w.onSet(w.other, refusedWith(errStaleStamp, false), written)
 		took, err := w.set()
-		assert.T(t, isUnknown(err) && took < time.Second, err, took)
+		assert.T(t, conn.IsUnknown(err) && took < time.Second, err, took)
 		w.expectSent(t, 1, "first", "first")
 	})
 }
@@ -158,7 +156,7 @@ func TestRefusalOfLateFirstAttempt(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
 			_, err := w.c.Set(ctx, "/x", Clobber, nil)
-			assert.T(t, errors.Is(err, want) && isUnknown(err) != errors.Is(err, ErrQuota), err)
+			assert.T(t, errors.Is(err, want) && conn.IsUnknown(err) != errors.Is(err, ErrQuota), err)
 		})
 	}
 }
@@ -178,7 +176,7 @@ func TestGiveUpEndsResendingBeforeDeadline(t *testing.T) {
 		w.onSet(w.other, refusedWith(ErrReadonly, false))
 		begun := time.Now()
 		_, err := w.c.Set(shortContext(t), "/x", Clobber, nil)
-		assert.Equal(t, []any{true, resendFor}, []any{isUnknown(err), time.Since(begun)})
+		assert.Equal(t, []any{true, resendFor}, []any{conn.IsUnknown(err), time.Since(begun)})
 	})
 }
 
@@ -187,7 +185,7 @@ func TestWriteIsNotResentToNodeWithoutStamps(t *testing.T) {
 		w.killInWrite()
 		w.setStamp("")
 		_, err := w.set()
-		assert.T(t, isUnknown(err), err)
+		assert.T(t, conn.IsUnknown(err), err)
 		w.expectSent(t, 1, "first")
 	})
 }
@@ -199,7 +197,7 @@ func TestWriteIsNotResentAsOtherUser(t *testing.T) {
 			w.killInWrite()
 			time.AfterFunc(time.Microsecond, func() { assert.Equal(t, nil, w.c.Access(t.Context(), secret)) })
 			_, err := w.set()
-			assert.Equal(t, []any{resends, resends == 0}, []any{w.got(w.other, proto.Request_SET), isUnknown(err)})
+			assert.Equal(t, []any{resends, resends == 0}, []any{w.got(w.other, proto.Request_SET), conn.IsUnknown(err)})
 		})
 	}
 }
@@ -221,45 +219,6 @@ func TestRevisionOfHedgeIsNoted(t *testing.T) {
 		w.answerFirstAfter(time.Second, refusedWith(errStaleStamp, false))
 		w.answerAfter(w.other, 1, 2*time.Second, written)
 		assert.Equal(t, nil, errorOf(w.set()))
-		assert.Equal(t, []any{w.own, int64(writtenRev)}, []any{w.at(), w.c.conns.currentCluster().seen.Load()})
+		assert.Equal(t, []any{w.own, int64(writtenRev)}, []any{w.at(), w.c.conns.Cluster().HighestSeen()})
 	})
-}
-
-func TestSharedCasesOfResending(t *testing.T) {
-	var table struct {
-		Cases []struct {
-			Name, Result string
-			Ends         []struct {
-				End  string
-				Open int
-			}
-		}
-	}
-	text, err := os.ReadFile("testdata/resend.json")
-	assert.Equal(t, nil, err)
-	assert.Equal(t, nil, json.Unmarshal(text, &table))
-	assert.NotEqual(t, 0, len(table.Cases))
-	errs := map[string]error{
-		"written": nil, "recorded": ErrRevMismatch, "refused": ErrQuota, "stale": errStaleStamp,
-		"unknown": ErrOutcomeUnknown, "lost": lostError(os.ErrClosed),
-	}
-
-	for _, c := range table.Cases {
-		o, result := outcome{}, "resend"
-		for _, e := range c.Ends {
-			assert.T(t, result == "resend" || result == "wait", c.Name, "has ended early:", result)
-			r := reply{err: errs[e.End], sent: true, recorded: e.End == "recorded"}
-			switch isResult := o.noteReply(&r, true, e.Open); {
-			case isResult && r.nextStep(false) == retryWithNewStamp:
-				result = "new id"
-			case isResult:
-				result = e.End
-			case o.staysUnknown(e.Open):
-				result = "unknown"
-			case o.stopped:
-				result = "wait"
-			}
-		}
-		assert.Equal(t, c.Result, result, c.Name)
-	}
 }

@@ -122,7 +122,7 @@ func (m *Mirror) losesShownFile(next *View) bool {
 func (m *Mirror) offerView(ctx context.Context, v *View) {
 	m.checkMu.Lock()
 	defer m.checkMu.Unlock()
-	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.conns.cfg.Log
+	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.cfg.Log
 	switch {
 	case old == nil:
 	case rejected == nil && !old.saved.IsZero():

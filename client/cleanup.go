@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/ha/doozer/client/internal/retry"
 )
 
 const (
@@ -39,7 +41,7 @@ func (t *cleanupTimer) outlast(ctx context.Context) (context.Context, context.Ca
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		limit := t.limit()
-		if !sleep(extended, limit) {
+		if !retry.Sleep(extended, limit) {
 			return
 		}
 		if limit == cleanupLimit { // a distant cluster misses each short limit, and must get a full one again

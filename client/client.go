@@ -2,7 +2,8 @@ package client
 
 import (
 	"context"
-	"sync"
+
+	"github.com/ha/doozer/client/internal/conn"
 )
 
 // Special revisions. Reads return Missing and Dir; writes accept Missing and Clobber.
@@ -15,11 +16,18 @@ const (
 // A Client is a connection to a cluster. It is safe for concurrent use. See the package
 // documentation for how it behaves when nodes fail.
 type Client struct {
-	conns *connManager
-	calls sync.Pool // holds *call values for reuse
+	*shared
 
 	durable bool       // writes return only when they are on disk: see Durable
 	saved   *SavedCopy // where mirrors keep a copy of their files, or nil: see WithCopy
+}
+
+// shared is the state that a client has in common with the results of its methods Durable and WithCopy.
+type shared struct {
+	conns   *conn.Manager
+	cfg     *Config // A pointer keeps the secrets out of the output of %s for a Client.
+	cleanup cleanupTimer
+	copies  copyKeepers
 }
 
 // Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default
@@ -30,6 +38,40 @@ type Client struct {
 // no node answered. A service that must start during an outage uses [Open].
 func Dial(ctx context.Context, uri string) (*Client, error) {
 	return Config{}.Dial(ctx, uri)
+}
+
+// Dial is like the function [Dial], with a configuration.
+func (cfg Config) Dial(ctx context.Context, uri string) (*Client, error) {
+	return cfg.start(ctx, uri, conn.Dial)
+}
+
+// start returns a client whose connection is made by connect.
+func (cfg Config) start(
+	ctx context.Context, uri string, connect func(context.Context, conn.Config) (*conn.Manager, error),
+) (*Client, error) {
+	cfg, u, err := cfg.resolve(uri)
+	if err != nil {
+		return nil, err
+	}
+	ns, err := cfg.newNameService(u)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &shared{cfg: &cfg}
+	s.copies.addrs = cfg.addrsOfCopy(u)
+	s.conns, err = connect(ctx, conn.Config{
+		Addrs: u.Addrs, AddrsAreFromFile: cfg.ClientFile != nil && uri == cfg.ClientFile.First.Addr(), NameService: ns,
+		Secret: cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
+		Keepalive: cfg.Keepalive, MaxBackoff: cfg.MaxBackoff, GiveUp: cfg.GiveUp,
+		Pinned: cfg.Pinned, Patient: cfg.Patient, OneCluster: cfg.OneCluster, Journal: cfg.Journal,
+		Admit: cfg.Admit, DialContext: cfg.DialContext,
+		Log: cfg.Log, Warn: cfg.mistakes.warn, SecretRefused: s.copies.noteRefusedLogin,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Client{shared: s}, nil
 }
 
 // Durable returns a client whose writes are durable: Set, Del, Commit and SetEphemeral return when
@@ -47,20 +89,20 @@ func Dial(ctx context.Context, uri string) (*Client, error) {
 // is lost if a majority of the members ends before that. To wait for it, repeat Nop until it
 // succeeds, and then look for the write: Nop also succeeds after an outage that has lost it.
 // [Client.Settle] does both for a compare-and-set.
-func (c *Client) Durable() *Client { return &Client{conns: c.conns, durable: true, saved: c.saved} }
+func (c *Client) Durable() *Client { return &Client{shared: c.shared, durable: true, saved: c.saved} }
 
 // Close closes the connection. Calls and watches that are still open return [ErrClosed], and so do all
 // later ones. The client's mirrors end. The result is always nil.
 func (c *Client) Close() error {
-	c.conns.close()
+	c.conns.Close()
 	return nil
 }
 
 // Addr returns the IP address and port of the node that the client is connected to, or was
 // connected to last. It is "" until a client from [Open] has connected.
-func (c *Client) Addr() string {
-	if !c.conns.hasConnected() {
-		return ""
-	}
-	return c.conns.current.Load().frames.RemoteAddr().String()
-}
+func (c *Client) Addr() string { return c.conns.RemoteAddr() }
+
+// Access sets the secret of the client, and presents it to the current node and to each node that
+// the client connects to later. It replaces the previous secret. If the node refuses it, the error
+// matches [ErrPermission] and [ErrWrongSecret], and the previous secret stays.
+func (c *Client) Access(ctx context.Context, secret string) error { return c.conns.Access(ctx, secret) }

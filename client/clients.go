@@ -16,7 +16,7 @@ func (c *Client) Clients(ctx context.Context) (*proto.Load, error) {
 		return nil, err
 	}
 	list := new(proto.Load)
-	err = json.Unmarshal(r.value, list)
+	err = json.Unmarshal(r.Value, list)
 	if err != nil {
 		return nil, fmt.Errorf("clients: %w", err)
 	}

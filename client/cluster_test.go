@@ -126,7 +126,8 @@ func TestOtherClusterIsMirrored(t *testing.T) {
 		assert.Equal(t, []string{"old", "new"}, seen)
 		v, err := m.Next(t.Context(), 1000)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, "B", v.cluster.id)
+		id, _ := v.cluster.ID()
+		assert.Equal(t, "B", id)
 	})
 }
 
@@ -270,8 +271,8 @@ func TestOwnClusterComesFirst(t *testing.T) {
 			w.do("c:1", nodeOfClusterID("A", 1000, ""))
 			c := w.client(w.config(), "a:1")
 			synctest.Wait()
-			c.conns.nodes.setAddr("b", "b:1")
-			c.conns.nodes.setAddr("c", "c:1")
+			c.conns.SetNodeAddr("b", "b:1")
+			c.conns.SetNodeAddr("c", "c:1")
 			w.cut("a:1")
 			assert.Equal(t, nil, c.Nop(t.Context()))
 			waitForAddr(t, c, "c:1")

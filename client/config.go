@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -166,6 +167,37 @@ type Config struct {
 	mistakes *mistakeLog          // set by withDefaults
 	loaded   func() loadedSecrets // what WithEnv and WithFile have read, or nil; fmt cannot look into a function
 	noSecret error                // why WithEnv has found no secret
+}
+
+// resolve checks the configuration for a client that dials uri. It returns it with its defaults, and with the
+// secret and the files of the URI.
+func (cfg Config) resolve(uri string) (Config, *URI, error) {
+	u, err := cfg.ParseURI(uri)
+	if err != nil {
+		return cfg, nil, err
+	}
+	if cfg.noSecret != nil && u.Secret == "" {
+		return cfg, nil, cfg.noSecret
+	}
+
+	cfg = cfg.Revealed().withDefaults()
+	err = cmp.Or(checkUnit("Config.Keepalive", cfg.Keepalive), checkUnit("Config.MaxBackoff", cfg.MaxBackoff),
+		checkLimitUnit("Config.GiveUp", cfg.GiveUp))
+	if err != nil {
+		return cfg, nil, err
+	}
+	if cfg.SessionLease != 0 {
+		if err := proto.CheckSessionLease(cfg.SessionLease); err != nil {
+			return cfg, nil, err
+		}
+	}
+	if u.TLS != nil {
+		cfg.TLS = *u.TLS
+	}
+	if u.Secret != "" {
+		cfg.Secret, cfg.OldSecret = u.Secret, ""
+	}
+	return cfg, u, nil
 }
 
 func (cfg Config) withDefaults() Config {

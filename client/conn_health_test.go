@@ -48,9 +48,7 @@ func TestQuietWatchOutlivesItsNode(t *testing.T) {
 		waitForNodes(t, c, 3)
 		first = max(nodes[1].Store.FirstKept(), nodes[2].Store.FirstKept())
 		poll.Until(t, "the watch is known to be done with what the new nodes do not have", func() bool {
-			w.stream.mu.Lock()
-			defer w.stream.mu.Unlock()
-			return w.stream.cursor.(*watchCursor).from > first
+			return w.stream.Inspect().NextRev > first
 		})
 		assert.Equal(t, nodes[0].Started.Addr, c.Addr())
 		nodes[0].Kill(t)
@@ -131,7 +129,7 @@ func TestRenewalsReplaceChecks(t *testing.T) {
 		renewFor := func(d time.Duration) (checks, queries int) {
 			checks, queries = w.got("a:1", proto.Request_REV), w.got("a:1", proto.Request_PROGRESS)
 			for range d / renewAfter(proto.DefaultLease) {
-				assert.Equal(t, nil, s.renewOn(t.Context(), c.conns.current.Load()))
+				assert.Equal(t, nil, s.renewOn(t.Context(), c.conns.Current()))
 				asked := w.got("a:1", proto.Request_PROGRESS)
 				time.Sleep(renewAfter(proto.DefaultLease))
 				alone += w.got("a:1", proto.Request_PROGRESS) - asked

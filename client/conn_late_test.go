@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/proto"
 )
 
@@ -42,7 +43,7 @@ func TestAnsweredReadsDoNotHideLateWrite(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.onSet(w.own, unanswered)
 		go func() {
-			for errorOf(w.c.Rev(t.Context())) == nil && sleep(t.Context(), 7*time.Millisecond) {
+			for errorOf(w.c.Rev(t.Context())) == nil && retry.Sleep(t.Context(), 7*time.Millisecond) {
 			}
 		}()
 		took, err := w.set()
@@ -76,7 +77,7 @@ func TestWaitingCallsAreNeverLate(t *testing.T) {
 func TestCheckAtSickNodeHasMoreTime(t *testing.T) {
 	inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 		w.freeze()
-		w.c.conns.checkQuorum(w.c.conns.current.Load(), true)
+		w.c.conns.TimeQuorumCheck()
 		time.Sleep(5 * lateAfter)
 		assert.Equal(t, 0, w.got(w.other, proto.Request_SELF))
 		time.Sleep(2 * lateAfter)
@@ -189,9 +190,9 @@ func TestRenewalIsLateAsAnyCall(t *testing.T) {
 	for _, persistent := range []bool{false, true} {
 		inStampWorld(t, Config{}, func(t *testing.T, w *stampWorld) {
 			w.freeze()
-			renewal := newCall(proto.Request_TXN)
-			renewal.idempotent = true
-			go (&Session{client: w.c, persistent: persistent}).askRenewal(t.Context(), w.c.conns.current.Load(), renewal)
+			renewal := conn.NewCall(proto.Request_TXN)
+			renewal.Idempotent = true
+			go (&Session{client: w.c, persistent: persistent}).askRenewal(t.Context(), w.c.conns.Current(), renewal)
 			time.Sleep(lateAfter)
 			assert.Equal(t, persistent, w.at() == w.own)
 		})

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -30,7 +30,7 @@ func TestSilentConnectionIsKept(t *testing.T) {
 				return n.dial(ctx, network, addr)
 			}}, nodes[0].Started.Addr)
 			waitForNodes(t, c, 3)
-			first := c.conns.current.Load()
+			first := c.conns.Current()
 			watch, err := c.Watch(t.Context(), "/x", 0)
 			assert.Equal(t, nil, err)
 			for _, r := range nodes {
@@ -43,16 +43,16 @@ func TestSilentConnectionIsKept(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, err = c.Set(ctx, "/x", Clobber, nil)
-			assert.T(t, errors.Is(err, ErrUnreachable) && !isUnknown(err), err)
+			assert.T(t, errors.Is(err, ErrUnreachable) && !conn.IsUnknown(err), err)
 			assert.Equal(t, giveUp == 0, errors.Is(err, context.DeadlineExceeded), err)
 
-			n.resume(first.addr)
+			n.resume(first.Inspect().Addr)
 			time.Sleep(10 * time.Millisecond)
 			expectChange(t, watch, rev)
 			rev, err = c.Set(t.Context(), "/x", rev, nil)
 			assert.Equal(t, nil, err)
 			expectChange(t, watch, rev)
-			assert.T(t, first == c.conns.current.Load())
+			assert.T(t, first == c.conns.Current())
 			assert.Equal(t, int32(3), dials.Load())
 		})
 	}
@@ -65,7 +65,7 @@ func TestOneAttemptForEachNode(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		defer c.Close()
 		synctest.Wait()
-		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
 		w.do("a:1", setDown(true))
 		w.do("b:1", setMute(true))
 		w.cut("a:1")

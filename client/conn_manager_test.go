@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/proto"
 )
 
@@ -17,7 +17,7 @@ import (
 func waitForAddr(t *testing.T, c *Client, addr string) {
 	t.Helper()
 	synctest.Wait()
-	assert.Equal(t, addr, c.conns.current.Load().addr)
+	assert.Equal(t, addr, c.conns.Current().Inspect().Addr)
 }
 
 // The client leaves a silent node within the promised time. Reads continue at another node, and
@@ -27,7 +27,7 @@ func TestSilentNode(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		waitForAddr(t, c, "a:1")
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		time.Sleep(time.Hour) // a healthy one is not left
 		waitForAddr(t, c, "a:1")
 		w.do("a:1", func(a *fakeMember) { a.mute = true })
@@ -140,13 +140,13 @@ func TestFailedNodeIsAvoided(t *testing.T) {
 			w := newWorld(t, "a:1", "b:1", "c:1")
 			c := w.client(w.config(), "a:1", "b:1", "c:1")
 			synctest.Wait()
-			was := c.conns.current.Load().addr
+			was := c.conns.Current().Inspect().Addr
 			seen := map[string]bool{was: true}
 			for range 2 {
-				w.cut(c.conns.current.Load().addr)
+				w.cut(c.conns.Current().Inspect().Addr)
 				_, _, err := c.Get(t.Context(), "/a")
 				assert.Equal(t, nil, err)
-				addr := c.conns.current.Load().addr
+				addr := c.conns.Current().Inspect().Addr
 				assert.T(t, !seen[addr], addr)
 				seen[addr] = true
 			}
@@ -161,7 +161,7 @@ func TestRefusedGoesElsewhere(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", refuseVerb(proto.Request_SET, proto.Response_READONLY, ""))
 		_, err := c.Set(t.Context(), "/a", Clobber, nil)
 		assert.Equal(t, nil, err)
@@ -192,7 +192,7 @@ func TestMoveIsToAnotherNode(t *testing.T) {
 		w := newWorld(t, "a:1", "alias:1")
 		w.do("alias:1", func(a *fakeMember) { a.id = "a:1" })
 		c := w.client(w.config(), "a:1", "alias:1")
-		was := c.conns.current.Load().addr
+		was := c.conns.Current().Inspect().Addr
 		for _, addr := range []string{"a:1", "alias:1"} {
 			w.do(addr, refuseVerb(proto.Request_SET, proto.Response_READONLY, ""))
 		}
@@ -211,7 +211,7 @@ func TestRefusedEverywhere(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 		w.do("b:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 		begun := time.Now()
@@ -239,7 +239,7 @@ func TestCutOffNodeIsLeft(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		watch, err := c.Watch(t.Context(), "/x*", 7)
 		assert.Equal(t, nil, err)
 		w.do("b:1", func(a *fakeMember) {
@@ -298,7 +298,7 @@ func TestDrainIsBounded(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", ignoreVerb(proto.Request_SET))
 		done := make(chan error, 1)
 		go func() {
@@ -307,7 +307,7 @@ func TestDrainIsBounded(t *testing.T) {
 		}()
 
 		synctest.Wait()
-		c.conns.suggestMove(c.conns.current.Load())
+		c.conns.SuggestMove(c.conns.Current())
 		begun := time.Now()
 		err := <-done
 		assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
@@ -325,7 +325,7 @@ func TestSecretOnEachConnection(t *testing.T) {
 		synctest.Wait()
 		assert.Equal(t, 0, w.got("a:1", proto.Request_ACCESS))
 		assert.Equal(t, nil, c.Access(t.Context(), "s"))
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.cut("a:1")
 		assert.Equal(t, nil, c.Nop(t.Context()))
 		assert.Equal(t, 1, w.got("b:1", proto.Request_ACCESS))
@@ -366,7 +366,7 @@ func TestFirstRoundIsSpread(t *testing.T) {
 		for range 100 {
 			c := w.client(w.config(), "a:1")
 			synctest.Wait()
-			c.conns.nodes.setAddr("b:1", "b:1")
+			c.conns.SetNodeAddr("b:1", "b:1")
 			clients = append(clients, c)
 		}
 
@@ -386,16 +386,16 @@ func TestFirstRoundIsSpread(t *testing.T) {
 
 		assert.T(t, early < len(clients)/2, early)
 		for _, c := range clients {
-			assert.Equal(t, "b:1", c.conns.current.Load().addr)
+			assert.Equal(t, "b:1", c.conns.Current().Inspect().Addr)
 			c.Close()
 		}
 	})
 }
 
 func TestBackoff(t *testing.T) {
-	assert.Equal(t, time.Duration(0), backoff(0, time.Second))
+	assert.Equal(t, time.Duration(0), retry.Backoff(0, time.Second))
 	for round := 1; round < 100; round++ {
-		d := backoff(round, time.Second)
+		d := retry.Backoff(round, time.Second)
 		most := time.Second
 		if round <= 5 {
 			most = firstBackoff << (round - 1)

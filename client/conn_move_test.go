@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -48,7 +48,7 @@ func threeNodes(t *testing.T, as func(*fakeMember)) (*fakeCluster, *Client) {
 	synctest.Wait()
 	for _, addr := range []string{"a:1", "b:1", "c:1"} {
 		w.do(addr, as)
-		c.conns.nodes.setAddr(addr, addr)
+		c.conns.SetNodeAddr(addr, addr)
 	}
 	return w, c
 }
@@ -79,7 +79,7 @@ func TestReadonlyEverywhere(t *testing.T) {
 		dials := w.dialed() - before
 		assert.T(t, dials >= 20 && dials <= 45, dials)
 		for _, addr := range []string{"a:1", "b:1", "c:1"} {
-			if addr != c.conns.current.Load().addr {
+			if addr != c.conns.Current().Inspect().Addr {
 				w.do(addr, func(a *fakeMember) { a.answer = nil })
 			}
 		}
@@ -92,7 +92,7 @@ func TestReadonlyEverywhere(t *testing.T) {
 
 		assert.T(t, time.Since(begun) <= maxPause, time.Since(begun))
 		time.Sleep(maxPause + 2*calmAfter) // all is forgotten
-		was := c.conns.current.Load().addr
+		was := c.conns.Current().Inspect().Addr
 		w.do(was, refuseVerb(proto.Request_SET, proto.Response_READONLY, ""))
 		_, err := c.Set(t.Context(), "/a", Clobber, nil)
 		assert.Equal(t, nil, err)
@@ -132,8 +132,8 @@ func TestTooLateAfterVainMove(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("a:1", "a:1")
-		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.SetNodeAddr("a:1", "a:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
 		w.do("b:1", func(a *fakeMember) { a.refuse = true })
 		w.do("a:1", refuseVerb(proto.Request_GET, proto.Response_OTHER, "no quorum"))
 		_, _, err := c.Get(t.Context(), "/a")
@@ -157,7 +157,7 @@ func TestEndDuringMove(t *testing.T) {
 			w := newWorld(t, "a:1", "b:1")
 			c := w.client(w.config(), "a:1")
 			synctest.Wait()
-			c.conns.nodes.setAddr("b:1", "b:1")
+			c.conns.SetNodeAddr("b:1", "b:1")
 			w.do("b:1", func(a *fakeMember) { a.mute = true })
 			w.do("a:1", func(a *fakeMember) {
 				a.answer = func(q *proto.Request) []*proto.Response {
@@ -186,7 +186,7 @@ func TestEndDuringMove(t *testing.T) {
 				wg.Go(func() {
 					err := f()
 					assert.T(t, errors.Is(err, exp), err)
-					assert.T(t, !isAnswer(err), err)
+					assert.T(t, !conn.IsAnswer(err), err)
 				})
 			}
 
@@ -213,9 +213,9 @@ func TestLossDuringMove(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
 		w.do("b:1", func(a *fakeMember) { a.mute = true })
-		c.conns.suggestMove(c.conns.current.Load())
+		c.conns.SuggestMove(c.conns.Current())
 		synctest.Wait()
 		w.cut("a:1")
 		begun := time.Now()
@@ -273,8 +273,8 @@ func TestPastElsewhere(t *testing.T) {
 				w := newWorld(t, "a:1", "b:1")
 				c := w.client(w.config(), "a:1")
 				synctest.Wait()
-				c.conns.nodes.setAddr("a:1", "a:1")
-				c.conns.nodes.setAddr("b:1", "b:1")
+				c.conns.SetNodeAddr("a:1", "a:1")
+				c.conns.SetNodeAddr("b:1", "b:1")
 				w.do("a:1", historySince(1000))
 				w.do("b:1", historySince(5))
 				assert.Equal(t, nil, read(t, c, 1001))

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto"
@@ -42,10 +42,10 @@ func (w *fakeCluster) crowd(cfg Config, millis int32) (clients []*Client) {
 		c := w.client(cfg, "a:1")
 		w.t.Cleanup(func() { c.Close() })
 		synctest.Wait()
-		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
 		clients = append(clients, c)
 	}
-	time.Sleep(stableAfter)
+	time.Sleep(retry.StableAfter)
 	return clients
 }
 
@@ -97,7 +97,7 @@ func TestLeavingIsSpreadAsTheNodeAsks(t *testing.T) {
 		w.do("a:1", namesSpread(3000))
 		w.expectSpread(t, 3*time.Second+leaveSpread, func() {
 			for _, c := range clients {
-				c.conns.moveFromLeavingNode("a:1")
+				c.conns.NoteLeaving("a:1")
 			}
 		})
 	})
@@ -153,8 +153,8 @@ func TestCrowdAsksLittle(t *testing.T) {
 		w.do("a:1", namesSpread(50))
 		c := w.client(w.config(), "a:1")
 		defer c.Close()
-		time.Sleep(stableAfter + time.Millisecond)
-		c.conns.nodes.setAddr("b:1", "b:1")
+		time.Sleep(retry.StableAfter + time.Millisecond)
+		c.conns.SetNodeAddr("b:1", "b:1")
 		askedInAMinute := func(callEvery time.Duration) (progress, rev int) {
 			w.do("a:1", func(a *fakeMember) { clear(a.got) })
 			for range time.Minute / callEvery {
@@ -167,7 +167,7 @@ func TestCrowdAsksLittle(t *testing.T) {
 		progress, rev := askedInAMinute(2 * time.Second)
 		assert.T(t, progress >= 10 && progress+rev <= 48, progress, rev)
 		w.do("a:1", namesSpread(3000))
-		time.Sleep(stableAfter)
+		time.Sleep(retry.StableAfter)
 		progress, rev = askedInAMinute(2 * time.Second)
 		assert.Equal(t, []int{12, 12}, []int{progress, rev}) // both in one moment, every 5 s
 		w.do("a:1", namesSpread(50))
@@ -191,8 +191,8 @@ func TestWatchesAreCurrentBeforeLeaving(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		defer c.Close()
 		synctest.Wait()
-		c.conns.nodes.setAddr("b:1", "b:1")
-		c.conns.moveFromLeavingNode("a:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
+		c.conns.NoteLeaving("a:1")
 		time.Sleep(leaveSpread)
 		waitForAddr(t, c, "b:1")
 		assert.Equal(t, 2, w.got("a:1", proto.Request_PROGRESS)) // the first one is for the hint
@@ -208,17 +208,17 @@ func TestCrowdFinishesSlowMove(t *testing.T) {
 		c := w.client(Config{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr == "b:1" {
 				w.do(addr, func(*fakeMember) { dials++ })
-				if !sleep(ctx, moveTimeout+time.Second) {
+				if !retry.Sleep(ctx, moveTimeout+time.Second) {
 					return nil, ctx.Err()
 				}
 			}
 			return w.dial(ctx, network, addr)
 		}}, "a:1")
 		defer c.Close()
-		time.Sleep(stableAfter)
-		c.conns.nodes.setAddr("b:1", "b:1")
+		time.Sleep(retry.StableAfter)
+		c.conns.SetNodeAddr("b:1", "b:1")
 		w.do("a:1", func(a *fakeMember) { a.refuse = true })
-		c.conns.moveFromLeavingNode(c.conns.current.Load().id)
+		c.conns.NoteLeaving(c.conns.Current().Inspect().NodeID)
 		time.Sleep(time.Second)
 		w.cut("a:1")
 		_, _, err := c.Get(t.Context(), "/a")
@@ -244,7 +244,7 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 				hangs := c.hangs && i == 0
 				w.do(addr, func(m *fakeMember) { m.mute, m.refuse = hangs, !hangs })
 				for _, one := range clients {
-					one.conns.nodes.setAddr(addr, addr)
+					one.conns.SetNodeAddr(addr, addr)
 				}
 			}
 			w.cut("a:1")
@@ -260,7 +260,7 @@ func TestCrowdSlowsDownInOutage(t *testing.T) {
 			time.Sleep(c.within)
 			synctest.Wait()
 			for _, one := range clients {
-				assert.Equal(t, nil, one.conns.current.Load().endReason(), c)
+				assert.Equal(t, nil, one.conns.Current().Inspect().EndReason, c)
 			}
 		})
 	}
@@ -325,7 +325,7 @@ func TestLateRenewalStillCounts(t *testing.T) {
 		const lease = proto.DefaultLease
 		w, s, delay := sessionInCrowd(t, false)
 		defer s.client.Close()
-		s.client.conns.nodes.setAddr("a:1", "a:1") // an unlisted address may be a load balancer, and gets earlier hedges
+		s.client.conns.SetNodeAddr("a:1", "a:1") // an unlisted address may be a load balancer, and gets earlier hedges
 		w.do("b:1", func(b *fakeMember) {
 			usual := b.answer
 			b.answer = func(q *proto.Request) []*proto.Response {
@@ -359,8 +359,8 @@ func sessionInCrowd(t *testing.T, persistent bool) (*fakeCluster, *Session, *ato
 		return lateConn{nc, &delay}, err
 	}
 	c := w.client(cfg, "a:1")
-	time.Sleep(stableAfter)
-	c.conns.nodes.setAddr("b:1", "b:1")
+	time.Sleep(retry.StableAfter)
+	c.conns.SetNodeAddr("b:1", "b:1")
 	for _, addr := range []string{"a:1", "b:1"} {
 		w.do(addr, func(a *fakeMember) {
 			namesSpread(3000)(a)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"strings"
 	"sync"
@@ -198,7 +197,7 @@ func TestBackPressure(t *testing.T) {
 		}
 
 		synctest.Wait()
-		waiting := c.conns.current.Load().frames.Pending()
+		waiting := c.conns.Current().Inspect().PendingBytes
 		assert.T(t, waiting < 2*maxWaiting, waiting)
 		wg.Wait()
 		go func() {
@@ -223,12 +222,6 @@ func TestTooLargeForAFrame(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrBadPath), "a path too long")
 	go func() { p.send(answerTo(p.recv(), 3)) }()
 	assert.Equal(t, nil, c.Nop(shortContext(t)))
-}
-
-func TestTagsWrapAround(t *testing.T) {
-	c := &conn{lastTag: math.MaxInt32 - 1, requests: map[int32]openRequest{1: {}, 2: {}}}
-	assert.Equal(t, int32(math.MaxInt32), c.nextTag())
-	assert.Equal(t, int32(3), c.nextTag())
 }
 
 // A client survives any bytes that a node sends.
@@ -262,7 +255,7 @@ func TestDrainWakesSenders(t *testing.T) {
 		cfg := Config{DialContext: w.dial, Keepalive: -1}
 		c := w.client(cfg, "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		blocked := make(chan struct{})
 		w.do("a:1", func(a *fakeMember) {
 			a.answer = func(*proto.Request) []*proto.Response {
@@ -287,33 +280,10 @@ func TestDrainWakesSenders(t *testing.T) {
 		})
 
 		synctest.Wait()
-		c.conns.suggestMove(c.conns.current.Load())
+		c.conns.SuggestMove(c.conns.Current())
 		waitForAddr(t, c, "b:1")
 		wg.Wait()
 		close(blocked)
 		c.Close()
-	})
-}
-
-// A renewal does not compete with large writes for room in the output.
-func TestRenewalPassesWaitingSenders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ours, theirs := net.Pipe()
-		cn := newConn(ours, "node", nil)
-		defer cn.close(ErrClosed)
-		for range 32 {
-			cl := newCall(proto.Request_SET)
-			cl.msg.Value = make([]byte, maxWaiting)
-			go cn.roundTrip(t.Context(), cl)
-			synctest.Wait()
-		}
-		renewal := newCall(proto.Request_TXN)
-		renewal.idempotent = true
-		go cn.roundTrip(t.Context(), renewal)
-		synctest.Wait()
-
-		node := &fakeNode{t: t, nc: theirs}
-		assert.Equal(t, proto.Request_SET, node.recv().GetVerb())
-		assert.Equal(t, proto.Request_TXN, node.recv().GetVerb())
 	})
 }

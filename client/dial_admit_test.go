@@ -159,20 +159,20 @@ func TestAdmitOnFailover(t *testing.T) {
 		cfg.Admit = onlyOurs
 		c := w.client(cfg, "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
-		c.conns.nodes.setAddr("c", "c:1")
+		c.conns.SetNodeAddr("b", "b:1")
+		c.conns.SetNodeAddr("c", "c:1")
 
 		for range 4 {
-			w.cut(c.conns.current.Load().addr)
+			w.cut(c.conns.Current().Inspect().Addr)
 			assert.Equal(t, nil, c.Nop(t.Context()))
 			time.Sleep(2 * avoidFor) // failures no longer affect the order
 		}
 
 		for range 4 {
-			was := c.conns.current.Load().addr
-			c.conns.suggestMove(c.conns.current.Load())
+			was := c.conns.Current().Inspect().Addr
+			c.conns.SuggestMove(c.conns.Current())
 			synctest.Wait()
-			assert.NotEqual(t, was, c.conns.current.Load().addr)
+			assert.NotEqual(t, was, c.conns.Current().Inspect().Addr)
 			time.Sleep(time.Minute)
 		}
 		assert.T(t, w.got("b:1", proto.Request_GET) > 0, "it was asked")

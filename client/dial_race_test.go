@@ -27,9 +27,9 @@ func TestBlackHoles(t *testing.T) {
 			}}
 			c := w.client(cfg, "a:1")
 			synctest.Wait()
-			c.conns.nodes.setAddr("b:1", "b:1")
+			c.conns.SetNodeAddr("b:1", "b:1")
 			for i := range n {
-				c.conns.nodes.setAddr(fmt.Sprint("x", i), fmt.Sprintf("10.0.0.%d:1", i))
+				c.conns.SetNodeAddr(fmt.Sprint("x", i), fmt.Sprintf("10.0.0.%d:1", i))
 			}
 			w.do("a:1", refuseVerb(proto.Request_GET, proto.Response_OTHER, "no quorum"))
 			begun := time.Now()

@@ -163,7 +163,7 @@ func TestSilentNameServiceDelaysNobody(t *testing.T) {
 			assert.Equal(t, nil, err)
 			assert.T(t, time.Since(begun) <= DefaultMaxBackoff, time.Since(begun))
 			time.Sleep(time.Minute)
-			assert.Equal(t, ErrUnreachable, c.conns.latestFailure())
+			assert.Equal(t, ErrUnreachable, c.conns.LatestFailure())
 		}
 		c.Close()
 	})
@@ -330,15 +330,44 @@ func TestClusterName(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		w.do("a:1", nodeOfCluster("ours")) // as ACCESS would have it
 		time.Sleep(2 * findPeriod)
-		c.conns.nodes.setAddr("b", "b:1")
-		c.conns.nodes.setAddr("c", "c:1")
+		c.conns.SetNodeAddr("b", "b:1")
+		c.conns.SetNodeAddr("c", "c:1")
 
 		for range 3 {
-			w.cut(c.conns.current.Load().addr)
+			w.cut(c.conns.Current().Inspect().Addr)
 			assert.Equal(t, nil, c.Nop(t.Context()))
 		}
 		assert.Equal(t, 0, w.got("b:1", proto.Request_NOP))
 		assert.T(t, w.got("c:1", proto.Request_NOP) > 0)
+		c.Close()
+	})
+}
+
+// A node that does not let its list be watched is asked for the list less
+// and less often.
+func TestFindNodesBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "a:1")
+		w.do("a:1", func(a *fakeMember) {
+			a.answer = func(q *proto.Request) []*proto.Response {
+				switch q.GetVerb() {
+				case proto.Request_WATCH:
+					return []*proto.Response{refusalOf(q, proto.Response_UNKNOWN_VERB, "")}
+				case proto.Request_REV:
+					r := answerTo(q, 3)
+					r.Rev = ptr[int64](5)
+					return []*proto.Response{r}
+				case proto.Request_WALK:
+					return []*proto.Response{answerTo(q, 2)}
+				}
+				return nil
+			}
+		})
+
+		c := w.client(w.config(), "a:1")
+		time.Sleep(time.Hour)
+		n := w.got("a:1", proto.Request_WALK)
+		assert.T(t, n > 100 && n < 300, n)
 		c.Close()
 	})
 }

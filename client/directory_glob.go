@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"strings"
+
+	"github.com/ha/doozer/client/internal/conn"
 )
 
 // A directory in place of a glob stands for all files below it. The protocol's globs match only files, so
@@ -17,7 +19,7 @@ func globBelow(dir string) string { return strings.TrimSuffix(dir, "/") + "/**" 
 // missing, so that the request which follows reports the refusal in its own words.
 func (c *Client) kindOf(ctx context.Context, path string, opts ...ReadOption) (rev int64, err error) {
 	_, rev, err = c.Stat(ctx, path, opts...)
-	if isAny(err, ErrBadPath, ErrNotDir, ErrPermission) {
+	if conn.IsAny(err, ErrBadPath, ErrNotDir, ErrPermission) {
 		return Missing, nil
 	}
 	return rev, err
@@ -62,7 +64,7 @@ func (c *Client) watchedGlob(ctx context.Context, glob string, from int64) (stri
 		return glob, err
 	}
 	if from <= now {
-		for _, err := range c.replies(ctx, c.conns.currentCluster(), &watchCursor{glob: glob, from: from, until: &now}) {
+		for _, err := range c.conns.Replies(ctx, c.conns.Cluster(), &conn.WatchCursor{Glob: glob, From: from, Until: &now}) {
 			return glob, err
 		}
 	}

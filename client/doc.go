@@ -241,27 +241,15 @@
 //	ErrReplaced        another program registered under the same id
 package client
 
-// Terms in the comments of this package:
-//
-//   - The state machine is reconnect.Machine, which decides when and where the client connects.
-//   - A link is an attempt to connect, and the connection that it becomes.
-//   - The second connection leads to the other node at which late calls are repeated.
-//   - A stamp is a token from a node that accompanies the id of a write: see writeID.
-//   - A node's reconnect hint is the period over which its clients should spread their reconnects.
-//
 // Reading order, for changes to this package:
 //
 //   - client.go, open.go, config.go, errors.go: the client, its settings and its errors.
-//   - verbs.go, request.go, call.go: one request, from the method to the answer, with its retries.
-//   - call_attempts.go, conn_late.go, conn_stamp.go: a call that is late, or has lost its answer.
-//   - conn.go, stream.go: one connection, and streamed answers.
-//   - conn_manager.go, conn_links.go, conn_move.go: failover, which internal/reconnect decides.
-//   - uri.go, name_service.go, nodes.go, dial*.go: addresses, and hedged dials.
-//   - access.go, client_file.go, cluster.go, journal.go: logins, and which nodes the client accepts.
-//   - distance.go: the RTT of a node.
+//   - uri.go, name_service.go, journal.go: addresses, and which nodes the client accepts.
+//   - verbs.go, read_options.go, reason.go: calls with one answer.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
 //   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery.go: local caches.
-//   - session*.go, clock_*.go: sessions and their renewal.
+//   - session*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.
 //   - cleanup.go, mistakes.go: releases after the end of a context, and warnings for the caller.
+//   - internal/conn: the connection, which carries calls and streams, and moves to another node after a failure.

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -107,7 +109,7 @@ func (e *Election) readLeader(ctx context.Context, again func(error) bool) (lead
 			return Leader{}, head, err
 		}
 		var link []byte
-		err = retry(ctx, again, func() (err error) {
+		err = retry.While(ctx, again, func() (err error) {
 			link, _, err = e.client.Get(ctx, ctl.Links+head.Path)
 			return err
 		})
@@ -124,14 +126,14 @@ func (e *Election) readLeader(ctx context.Context, again func(error) bool) (lead
 func (e *Election) readFirstFile(ctx context.Context, again func(error) bool) (head Leader, _ error) {
 	c, first := e.client, placeIn(e.path, 0)
 	cur := &listCursor{verb: proto.Request_WALK, path: first.glob, place: first.place}
-	for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
+	for r, err := range c.conns.Replies(ctx, c.conns.Cluster(), cur) {
 		switch {
-		case isAny(err, ErrNoQuorum, ErrReadonly), again(err): // readHead continues at another node
+		case conn.IsAny(err, ErrNoQuorum, ErrReadonly), again(err): // readHead continues at another node
 			return c.readHead(ctx, e.path, again)
 		case err != nil:
-			return Leader{}, callError(cur.verb, cur.path, err)
+			return Leader{}, conn.CallError(cur.verb, cur.path, err)
 		}
-		head = Leader{Value: r.value, Token: r.rev, Path: r.path}
+		head = Leader{Value: r.Value, Token: r.Rev, Path: r.Path}
 	}
 	return head, nil
 }
@@ -162,20 +164,20 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // after the end of ctx. After such an outage the old candidate stays in the queue until its lease ends,
 // and Run may wait for that.
 func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Context, l *Leadership) error) error {
-	for round := 0; sleep(ctx, backoff(round, time.Second)); round++ {
+	for round := 0; retry.Sleep(ctx, retry.Backoff(round, time.Second)); round++ {
 		begun := time.Now()
 		last, err := e.runTerm(ctx, value, f)
 		if last {
 			return e.wrapError(err)
 		}
-		if time.Since(begun) > stableAfter {
+		if time.Since(begun) > retry.StableAfter {
 			round = 0
 		}
 		if errors.Is(err, ErrPermission) { // keep trying: the user's rules may change
-			e.client.conns.cfg.mistakes.warnOfKind("a candidate is not allowed to join an election",
+			e.client.cfg.mistakes.warnOfKind("a candidate is not allowed to join an election",
 				"election", e.path, "err", err)
 		}
-		e.client.conns.cfg.Log.Debug("out of office", "election", e.path, "err", err)
+		e.client.cfg.Log.Debug("out of office", "election", e.path, "err", err)
 	}
 	return e.wrapError(ctx.Err())
 }
@@ -191,7 +193,7 @@ func (e *Election) runTerm(
 		return isFinal(err), err
 	}
 	defer func(ctx context.Context) {
-		ctx, cancel := e.client.conns.cleanup.outlast(ctx)
+		ctx, cancel := e.client.cleanup.outlast(ctx)
 		defer cancel()
 		s.closeAndLog(ctx)
 	}(ctx)

@@ -94,12 +94,7 @@ func TestLeaderNeedsTwoRequests(t *testing.T) {
 		candidate, c := dialClient(t, Config{}, addr), dialClient(t, Config{Pinned: true, Keepalive: -1}, addr)
 		_, err := candidate.Election("/leader").Campaign(ctx, newSession(t, candidate), []byte("a"))
 		assert.Equal(t, nil, err)
-		sent := func() int32 {
-			cn := c.conns.current.Load()
-			cn.mu.Lock()
-			defer cn.mu.Unlock()
-			return cn.lastTag
-		}
+		sent := func() int32 { return c.conns.Current().Inspect().LastTag }
 		for path, want := range map[string]string{"/leader": "a", "/none": ""} {
 			before := sent()
 			l, err := c.Election(path).Leader(ctx)

@@ -3,9 +3,8 @@ package client
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -68,10 +67,9 @@ func otherRefusal(reason proto.Reason, detail string) *Error {
 	return &Error{Code: proto.Response_OTHER, Reason: reason, Detail: detail}
 }
 
-// decodeRefusal returns the error in a response.
-func decodeRefusal(a *proto.Answer) *Error {
-	return &Error{Code: a.ErrCode, Reason: proto.Reason(a.Reason), Detail: string(a.Detail), at: a.At}
-}
+// errStaleStamp is a node's answer if it cannot tell whether an earlier attempt has happened. This
+// attempt has written nothing.
+var errStaleStamp = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonStaleStamp}
 
 // errRecovered means that a watch cannot continue across a recovery of the cluster. Every node would
 // refuse it.
@@ -87,12 +85,17 @@ var ErrRightsChanged = &Error{
 
 // Errors of connections.
 var (
-	ErrUnreachable = errors.New("no node can be reached")
-	ErrLost        = errors.New("connection lost") // if a write may have happened, ErrOutcomeUnknown matches too
-	ErrClosed      = errors.New("closed")          // the client, watch, mirror or registration was closed
-
-	errMoved = fmt.Errorf("%w: moved to a better node", ErrLost)
+	ErrUnreachable = conn.ErrUnreachable // no node can be reached
+	ErrLost        = conn.ErrLost        // connection lost; if a write may have happened, ErrOutcomeUnknown matches too
+	ErrClosed      = conn.ErrClosed      // the client, watch, mirror or registration was closed
 )
+
+// ErrOtherCluster means that the client has moved to another cluster since a request began, or
+// since it received the revision in the request. For example, all nodes were down, and an empty
+// cluster was started at their addresses. Or the address list of the client names nodes of two
+// clusters. The error also matches [ErrTooLate], or [ErrRevMismatch] for a write. The write was not
+// sent.
+var ErrOtherCluster = conn.ErrOtherCluster
 
 // Error returns the code in words, and the detail.
 func (e *Error) Error() string {
@@ -184,28 +187,33 @@ var codeTexts = map[proto.Response_Err]string{
 	proto.Response_OTHER:        "other error",
 }
 
-// isAnswer reports whether err is an answer of a node.
-func isAnswer(err error) bool {
-	_, ok := errors.AsType[*Error](err)
-	return ok
+func init() {
+	conn.SetRefusals(conn.Refusals{
+		New: newError, Find: findRefusal,
+
+		BadPath: ErrBadPath, Full: ErrFull, NoJournals: ErrNoJournals, NoQuorum: ErrNoQuorum, NotDurable: ErrNotDurable,
+		Other: ErrOther, OutcomeUnknown: ErrOutcomeUnknown, Permission: ErrPermission, Readonly: ErrReadonly,
+		Recovered: errRecovered, RevMismatch: ErrRevMismatch, RightsChanged: ErrRightsChanged,
+		StaleStamp: errStaleStamp, TooLate: ErrTooLate, ValueTooLarge: ErrValueTooLarge,
+	})
 }
 
-// isAny reports whether err matches one of the targets.
-func isAny(err error, targets ...error) bool {
-	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
-}
-
-// failures joins the errors of several nodes in one line.
-type failures []error
-
-func (f failures) Error() string {
-	texts := make([]string, len(f))
-	for i, err := range f {
-		texts[i] = err.Error()
+// newError returns the [*Error] for a refusal that the connection has received. Only a denial names the user.
+func newError(r conn.Refusal) error {
+	e := &Error{Code: r.Code, Reason: r.Reason, Detail: r.Detail, at: r.At, wrongSecret: r.WrongSecret, root: r.Root}
+	if e.Is(ErrPermission) {
+		e.user = r.User
 	}
-	return strings.Join(texts, "; ")
+	return e
 }
 
-func (f failures) Unwrap() []error { return f }
-
-func unreachableError(f failures) error { return fmt.Errorf("%w: %w", ErrUnreachable, f) }
+// findRefusal returns the content of the first [*Error] that err is or wraps.
+func findRefusal(err error) (_ conn.Refusal, ok bool) {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return conn.Refusal{}, false
+	}
+	return conn.Refusal{
+		Code: e.Code, Reason: e.Reason, Detail: e.Detail, At: e.at, User: e.user, WrongSecret: e.wrongSecret, Root: e.root,
+	}, true
+}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -32,11 +32,8 @@ func TestErrorsMatchByReason(t *testing.T) {
 		ErrValueTooLarge, errRecovered, ErrRightsChanged,
 	}
 	for _, sent := range all {
-		for _, a := range []proto.Answer{
-			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte("in other words")},
-			{ErrCode: sent.Code, Reason: []byte(sent.Reason), Detail: []byte(proto.DetailNoQuorum)},
-		} {
-			got := decodeRefusal(&a)
+		for _, detail := range []string{"in other words", proto.DetailNoQuorum} {
+			got := newError(conn.Refusal{Code: sent.Code, Reason: sent.Reason, Detail: detail}).(*Error)
 			assert.Equal(t, sent.Reason, got.Reason)
 			assert.T(t, errors.Is(got, &Error{Code: got.Code, Detail: got.Detail}), "a program's own target", got)
 			narrow := &Error{Code: got.Code, Reason: got.Reason, Detail: got.Detail + ": one case"}

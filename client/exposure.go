@@ -28,10 +28,10 @@ func (c *Client) FindExposure(ctx context.Context, root string, files iter.Seq2[
 // askExposure sends one EXPOSURE request.
 func (c *Client) askExposure(ctx context.Context, root string, lot []proto.Transfer) (found string, err error) {
 	cl := c.pooledCall(proto.Request_EXPOSURE)
-	cl.msg.Path = &root
-	if cl.msg.Value, err = json.Marshal(lot); err != nil {
+	cl.Msg.Path = &root
+	if cl.Msg.Value, err = json.Marshal(lot); err != nil {
 		return "", err
 	}
 	r, err := c.do(ctx, cl)
-	return string(r.value), err
+	return string(r.Value), err
 }

@@ -62,12 +62,12 @@ func TestHandoverPassesDeadNodeBehindBalancer(t *testing.T) {
 		b := &closingBalancer{lan: l}
 		c := dialClient(t, b.config(), balancerHost)
 		waitForNodes(t, c, 3)
-		assert.Equal(t, l.nodes[0].ID, c.conns.current.Load().id)
+		assert.Equal(t, l.nodes[0].ID, c.conns.Current().Inspect().NodeID)
 
 		b.closes.Store(2)
 		b.target.Store(1)
-		c.conns.moveFromLeavingNode(l.nodes[0].ID)
+		c.conns.NoteLeaving(l.nodes[0].ID)
 		time.Sleep(leaveSpread + time.Second)
-		assert.Equal(t, l.nodes[1].ID, c.conns.current.Load().id)
+		assert.Equal(t, l.nodes[1].ID, c.conns.Current().Inspect().NodeID)
 	})
 }

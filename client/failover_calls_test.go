@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -110,7 +110,7 @@ func runCallsInFailure(t *testing.T, r route, fail func(*testing.T, *lan)) {
 		first, _, _ := strings.Cut(uri, ",")
 		p.c = dialClient(t, cfg, first) // it learns the other addresses
 		p.call = calls[name](p)
-		assert.Equal(t, l.nodes[0].ID, p.c.conns.current.Load().id, name)
+		assert.Equal(t, l.nodes[0].ID, p.c.conns.Current().Inspect().NodeID, name)
 		programs = append(programs, p)
 	}
 	time.Sleep(100 * time.Millisecond)
@@ -142,7 +142,7 @@ func runCallsInFailure(t *testing.T, r route, fail func(*testing.T, *lan)) {
 		}
 		for _, held := range p.held {
 			err := held.Err()
-			assert.T(t, err == nil || isAny(err, ErrUnlocked, ErrSessionClosed), p.name, err)
+			assert.T(t, err == nil || conn.IsAny(err, ErrUnlocked, ErrSessionClosed), p.name, err)
 		}
 	}
 	t.Logf("the slowest call: %v; the slowest wait: %v", slowest[r.call], slowest[r.wait])

@@ -151,7 +151,7 @@ func TestTooLateHereOnly(t *testing.T) {
 		spare := startNode(t, short, nodes[0].Started.Addr) // begins with a snapshot
 		c := dialClient(t, Config{}, spare.Started.Addr)
 		waitForNodes(t, c, 4)
-		assert.Equal(t, spare.ID, c.conns.current.Load().id)
+		assert.Equal(t, spare.ID, c.conns.Current().Inspect().NodeID)
 		rev, err := c.Rev(shortContext(t))
 		assert.Equal(t, nil, err)
 		var exp []int64
@@ -170,7 +170,7 @@ func TestTooLateHereOnly(t *testing.T) {
 			assert.Equal(t, nil, err)
 			assert.Equal(t, exp[i], ev.Rev)
 		}
-		assert.NotEqual(t, spare.ID, c.conns.current.Load().id)
+		assert.NotEqual(t, spare.ID, c.conns.Current().Inspect().NodeID)
 	})
 }
 

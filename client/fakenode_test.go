@@ -8,6 +8,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -30,14 +31,8 @@ func pipeClient(t testing.TB) (*Client, *fakeNode) {
 // pinnedClientOn returns a client that has that connection, and no other. It has no log, so it sends no
 // requests to look for mistakes.
 func pinnedClientOn(nc net.Conn) *Client {
-	l := newConnManager(Config{Pinned: true, Log: slog.New(slog.DiscardHandler)}.withDefaults(), nil)
-	cn := newConn(nc, "pipe", nil)
-	l.setCurrent(cn)
-	l.running.Go(func() {
-		<-cn.ended
-		l.endCalls(cn.endReason())
-	})
-	return &Client{conns: l}
+	cfg := Config{Pinned: true, Log: slog.New(slog.DiscardHandler)}.withDefaults()
+	return &Client{shared: &shared{conns: conn.PinnedOn(nc), cfg: &cfg}}
 }
 
 // recv returns the client's next request, or nil when it closed the

@@ -38,7 +38,7 @@ func inStampWorld(t *testing.T, cfg Config, test func(t *testing.T, w *stampWorl
 // at returns the client's node.
 func (w *stampWorld) at() string {
 	synctest.Wait()
-	return w.c.conns.current.Load().addr
+	return w.c.conns.Current().Inspect().Addr
 }
 
 // setAnswer is a node's answer to a SET, or nil for none.

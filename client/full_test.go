@@ -24,7 +24,7 @@ func TestFullNode(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		w.do("a:1", refuseFull)
 		c := w.client(w.config(), "a:1", "b:1")
-		assert.Equal(t, "b:1", c.conns.current.Load().addr)
+		assert.Equal(t, "b:1", c.conns.Current().Inspect().Addr)
 		c.Close()
 
 		w.do("b:1", refuseFull)
@@ -41,7 +41,7 @@ func TestFullOfWatches(t *testing.T) {
 		noRoom := refuseVerb(proto.Request_WATCH, proto.Response_OTHER, "node full")
 		w, c := threeNodes(t, noRoom)
 		defer c.Close()
-		first := c.conns.current.Load().addr
+		first := c.conns.Current().Inspect().Addr
 		for _, addr := range []string{"a:1", "b:1", "c:1"} {
 			if addr != first {
 				w.do(addr, keepHistory)
@@ -52,7 +52,7 @@ func TestFullOfWatches(t *testing.T) {
 		ev, err := seen.Next()
 		assert.Equal(t, nil, err)
 		assert.Equal(t, int64(8), ev.Rev)
-		assert.T(t, c.conns.current.Load().addr != first)
+		assert.T(t, c.conns.Current().Inspect().Addr != first)
 
 		for addr := range w.nodes {
 			w.do(addr, noRoom)
@@ -82,7 +82,7 @@ func TestNodeAwaitsItsCluster(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		w.do("a:1", refuseWaiting)
 		c := w.client(w.config(), "a:1", "b:1")
-		assert.Equal(t, "b:1", c.conns.current.Load().addr)
+		assert.Equal(t, "b:1", c.conns.Current().Inspect().Addr)
 		c.Close()
 
 		_, err := w.config().Dial(t.Context(), "a:1")

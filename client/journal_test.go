@@ -79,5 +79,5 @@ func TestReportSaved(t *testing.T) {
 	q := node.expect(proto.Request_SAVED)
 	assert.Equal(t, int64(7), q.GetRev())
 	assert.Equal(t, "C1", string(q.GetValue()))
-	assert.Equal(t, 0, len(c.conns.current.Load().requests))
+	assert.Equal(t, 0, c.conns.Current().Inspect().OpenRequests)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -105,7 +106,7 @@ func (s *Session) acquireLock(
 	s.startBackground(func() {
 		l.watchFile()
 		if errors.Is(endReason(l.ctx), ErrClosed) {
-			s.client.conns.cfg.mistakes.warnOfKind("a client was closed before its session, so a lock stays until "+
+			s.client.cfg.mistakes.warnOfKind("a client was closed before its session, so a lock stays until "+
 				"the session's lease ends: call Session.Close first", "path", path)
 		}
 		s.forgetLock(l)
@@ -141,7 +142,7 @@ var errLowToken = errors.New("the other side of a split brain may have granted a
 // a recovery costs requests.
 func (p *queueEntry) checkToken(ctx context.Context) error {
 	c := p.session.client
-	_, first := c.conns.currentCluster().getID()
+	_, first := c.conns.Cluster().ID()
 	if p.file.Rev >= first {
 		return nil
 	}
@@ -163,7 +164,7 @@ func (p *queueEntry) checkToken(ctx context.Context) error {
 // is in doubt.
 func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 	for {
-		if err := retry(ctx, isTransient, func() error { return p.checkToken(ctx) }); err != nil {
+		if err := retry.While(ctx, isTransient, func() error { return p.checkToken(ctx) }); err != nil {
 			return nil, err
 		}
 		l := p.session.grantLock(p)
@@ -186,8 +187,8 @@ func (p *queueEntry) awaitGrant(ctx context.Context) (*Lock, error) {
 func (l *Lock) releaseAfterDoubt() {
 	s := l.entry.session
 	lease := s.age().lease
-	if errors.Is(endReason(l.ctx), ErrSessionLost) && sleep(s.ctx, lease-reconnect.LostAfter(lease)) &&
-		sleep(s.ctx, s.currentDelay().Duration) {
+	if errors.Is(endReason(l.ctx), ErrSessionLost) && retry.Sleep(s.ctx, lease-reconnect.LostAfter(lease)) &&
+		retry.Sleep(s.ctx, s.currentDelay().Duration) {
 		l.entry.deleteInBackground()
 	}
 }
@@ -211,7 +212,7 @@ func (s *Session) endReasonOr(ctx context.Context, err error) error {
 // watchFile ends the lock when another client deletes or writes its file.
 func (l *Lock) watchFile() {
 	p := l.entry
-	for round := 0; sleep(l.ctx, backoff(round, retryPause)); round++ {
+	for round := 0; retry.Sleep(l.ctx, retry.Backoff(round, retry.MaxPause)); round++ {
 		if v, err := p.session.client.awaitChange(l.ctx, p.file); err == nil {
 			p.session.checkAge() // the session may have expired while the machine was suspended
 			l.stop(p.session.lossReason(l.ctx, p.file.Path, v))

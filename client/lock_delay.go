@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -38,10 +40,10 @@ func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
 	}
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
-	again := func(err error) bool { return isUnknown(err) || isTransient(err) }
+	again := func(err error) bool { return conn.IsUnknown(err) || isTransient(err) }
 	err := s.noteDelay(delay)
 	if err == nil {
-		err = retry(ctx, again, func() error { return s.renewWithDelay(ctx) })
+		err = retry.While(ctx, again, func() error { return s.renewWithDelay(ctx) })
 	}
 	if err != nil {
 		return fmt.Errorf("lock-delay: %w", s.endReasonOr(ctx, err))
@@ -60,7 +62,7 @@ func (s *Session) renewWithDelay(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := s.renew(ctx, s.client.askNodes); err != nil || s.currentDelay().stored {
+		if err := s.renew(ctx, s.client.conns.Ask); err != nil || s.currentDelay().stored {
 			return err
 		}
 	}
@@ -98,9 +100,9 @@ func (s *Session) storeDelay(ctx context.Context, lease time.Duration, leaseRev 
 	sum := max(s.currentDelay().addTo(lease), ctl.MinLifetime)
 	txn := &Txn{steps: s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)}
 	txn.Set(ctl.SessionLease(s.name), Clobber, ctl.FormatLifetime(sum))
-	err := s.client.writeDurablyIfPossible(ctx, func(c *Client) *call {
+	err := s.client.writeDurablyIfPossible(ctx, func(c *Client) *conn.Call {
 		cl := c.pooledCall(proto.Request_TXN)
-		cl.msg.Steps = txn.steps
+		cl.Msg.Steps = txn.steps
 		return cl
 	})
 	if err != nil {

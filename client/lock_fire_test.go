@@ -193,7 +193,7 @@ func TestLockUnderFire(t *testing.T) {
 		nodes = nodes[:2]
 		for i := range 2 {
 			b.goesOn(20)
-			its := clients[i].conns.current.Load().addr
+			its := clients[i].conns.Current().Inspect().Addr
 			networks[i].stall(its)
 			b.goesOn(20)
 			spare := startNode(t, quickConfig(), scribe.Started.Addr)

@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -25,8 +27,8 @@ type queueEntry struct {
 // enqueue adds an entry at the end of a queue. If the outcome is unknown, it abandons that entry
 // and creates another one, because the first may appear at any time.
 func (s *Session) enqueue(ctx context.Context, dir string, value []byte) (p *queueEntry, err error) {
-	again := func(err error) bool { return isAny(err, ErrOutcomeUnknown, ErrReadonly) }
-	err = retry(ctx, again, func() error {
+	again := func(err error) bool { return conn.IsAny(err, ErrOutcomeUnknown, ErrReadonly) }
+	err = retry.While(ctx, again, func() error {
 		p, err = s.tryEnqueue(ctx, dir, value)
 		return err
 	})
@@ -45,7 +47,7 @@ func (s *Session) tryEnqueue(ctx context.Context, dir string, value []byte) (*qu
 	switch {
 	case err == nil:
 		return p, nil
-	case isUnknown(err):
+	case conn.IsUnknown(err):
 		p.abandon()
 	default:
 		s.forgetEntry(p.file.Path)
@@ -83,10 +85,10 @@ func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 	}
 
 	cl := c.callAt(proto.Request_WAIT, p.dir+"/*", at.view.rev+1, nil)
-	cl.msg.Place, cl.from = &p.file.Rev, at.view.cluster
+	cl.Msg.Place, cl.From = &p.file.Rev, at.view.cluster
 	_, err := c.do(ctx, cl)
 	if isTransient(err) {
-		sleep(ctx, backoff(1, retryPause))
+		retry.Sleep(ctx, retry.Backoff(1, retry.MaxPause))
 		return ctx.Err()
 	}
 	return err
@@ -97,7 +99,7 @@ func (p *queueEntry) awaitMove(ctx context.Context, at queuePosition) error {
 // to the creation has waited for that.
 func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, err error) {
 	c := p.session.client
-	v, err := c.readFilesAt(ctx, c.conns.currentCluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
+	v, err := c.readFilesAt(ctx, c.conns.Cluster(), placeIn(p.dir, p.file.Rev), p.file.Rev)
 	if err == nil {
 		at = positionIn(v, p.place())
 	} else if at, err = p.readSavedPosition(ctx); err != nil { // the node may no longer have that revision
@@ -109,7 +111,7 @@ func (p *queueEntry) readFirstPosition(ctx context.Context) (at queuePosition, e
 // awaitSaved waits until the present state is on disk, if the cluster has journals. Before that, an
 // outage could return a lock to the session that has just released it.
 func (c *Client) awaitSaved(ctx context.Context) error {
-	return retry(ctx, func(err error) bool { return isUnknown(err) || isTransient(err) }, func() error {
+	return retry.While(ctx, func(err error) bool { return conn.IsUnknown(err) || isTransient(err) }, func() error {
 		err := c.Durable().Nop(ctx)
 		if errors.Is(err, ErrNoJournals) {
 			return nil
@@ -147,7 +149,7 @@ func (p *queueEntry) readSavedPosition(ctx context.Context) (queuePosition, erro
 		if at.blockers != nil || at.view.onDisk {
 			return at, nil
 		}
-		if err := c.awaitSaved(ctx); err != nil || c.conns.currentCluster() == at.view.cluster {
+		if err := c.awaitSaved(ctx); err != nil || c.conns.Cluster() == at.view.cluster {
 			return at, err
 		}
 	}
@@ -260,7 +262,7 @@ func (s *Session) forgetEntry(path string) {
 
 // release is deleteFile for a call of the program, whose context may have ended.
 func (p *queueEntry) release(ctx context.Context) error {
-	ctx, cancel := p.session.client.conns.cleanup.extend(ctx)
+	ctx, cancel := p.session.client.cleanup.extend(ctx)
 	defer cancel()
 	return p.deleteFile(ctx)
 }
@@ -292,7 +294,7 @@ func (p *queueEntry) deleteInBackground() {
 // deleteUntilGone deletes a file, and returns when it is certainly gone or ctx has ended.
 func (s *Session) deleteUntilGone(ctx context.Context, path string) {
 	for round := 1; s.client.deleteSurely(ctx, path) != nil; round++ {
-		if !sleep(ctx, backoff(round, retryPause)) {
+		if !retry.Sleep(ctx, retry.Backoff(round, retry.MaxPause)) {
 			return
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -35,12 +36,12 @@ func (s *Session) noteLeaving(dir string) {
 
 // noteCluster records the client's current cluster. If that cluster may lack writes of the previous one,
 // it starts deleting the session's queue entries that have reappeared.
-func (s *Session) noteCluster(now *cluster) {
+func (s *Session) noteCluster(now *conn.Cluster) {
 	s.mu.Lock()
 	before, dirs := s.cluster, s.leftDirs
 	s.cluster = now
 	s.mu.Unlock()
-	if dirs != "" && !now.isOrContinues(before) {
+	if dirs != "" && !now.IsOrContinues(before) {
 		s.startBackground(func() { s.deleteRevived(s.ctx, dirs) })
 	}
 }

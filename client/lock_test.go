@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/client/internal/clock"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -195,11 +196,11 @@ func TestPlaceOfDeletedSession(t *testing.T) {
 func TestSessionGoneWhereNodeLags(t *testing.T) {
 	const deleted = 7
 	c, p := pipeClient(t)
-	s := &Session{client: c, name: "s", renewedAt: now(), lease: time.Minute}
-	s.ctx, s.stop = context.WithCancelCause(c.conns.ctx)
+	s := &Session{client: c, name: "s", renewedAt: clock.Now(), lease: time.Minute}
+	s.ctx, s.stop = context.WithCancelCause(c.conns.Life())
 	why := make(chan error, 1)
 	go func() {
-		why <- s.lossReason(shortContext(t), "/l/x", &View{rev: deleted, cluster: c.conns.currentCluster()})
+		why <- s.lossReason(shortContext(t), "/l/x", &View{rev: deleted, cluster: c.conns.Cluster()})
 	}()
 	q := p.expect(proto.Request_GET)
 	assert.Equal(t, s.filePath(), q.GetPath())

@@ -3,6 +3,7 @@ package client
 import (
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/test/kit/stalls"
 )
 
@@ -12,7 +13,7 @@ const stallEffect = 5 * time.Second
 
 // followsStall reports whether a stall that has just ended can be the cause of an error.
 func followsStall(machine *stalls.Meter, err error) bool {
-	return isAny(err, ErrNoQuorum, ErrReadonly, ErrOutcomeUnknown) && machine.StalledSince(time.Now().Add(-stallEffect))
+	return conn.IsAny(err, ErrNoQuorum, ErrReadonly, ErrOutcomeUnknown) && machine.StalledSince(time.Now().Add(-stallEffect))
 }
 
 // outlastStall calls request until it returns nil, or an error that follows no stall.

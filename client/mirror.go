@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -79,9 +81,9 @@ func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 // startWatchedMirror is Client.Mirror with a check, which may be nil.
 func (c *Client) startWatchedMirror(ctx context.Context, glob string, check MirrorCheck[any]) (*Mirror, error) {
 	m, life := c.emptyMirror(context.WithoutCancel(ctx), glob)
-	m.heals, m.check, m.mistakes = true, check, c.conns.cfg.mistakes
+	m.heals, m.check, m.mistakes = true, check, c.cfg.mistakes
 	m.pattern, _ = store.CompileGlob(glob) // a node refuses an invalid glob
-	detach := context.AfterFunc(c.conns.ctx, m.stop)
+	detach := context.AfterFunc(c.conns.Life(), m.stop)
 	context.AfterFunc(life, func() { detach() })
 
 	outliveStart := context.AfterFunc(ctx, m.stop)
@@ -111,7 +113,7 @@ func (m *Mirror) startError(ctx context.Context, err error) error {
 	switch {
 	case !errors.Is(err, context.Canceled) || ctx.Err() == context.Canceled:
 		return err
-	case m.client.conns.isClosed():
+	case m.client.conns.IsClosed():
 		return m.wrapError(ErrClosed)
 	case ctx.Err() == nil:
 		return err
@@ -147,7 +149,7 @@ func (m *Mirror) start(ctx context.Context, first func(context.Context) (*View, 
 		m.offerView(ctx, view)
 		err = m.Rejected()
 	}
-	if err == nil && !m.client.conns.startBackground(func() { m.finish(m.follow(ctx, w)) }) {
+	if err == nil && !m.client.conns.StartBackground(func() { m.finish(m.follow(ctx, w)) }) {
 		err = ErrClosed
 	}
 	if err != nil {
@@ -257,15 +259,14 @@ func (m *Mirror) latestFailure() error {
 	m.mu.Lock()
 	behind := m.behind
 	m.mu.Unlock()
-	switch cn := m.client.conns.current.Load(); {
-	case cn.problem() != nil:
-		return m.client.conns.latestFailure()
+	cn := m.client.conns.Current()
+	switch {
+	case cn.Problem() != nil:
+		return m.client.conns.LatestFailure()
 	case behind != nil:
 		return behind
-	case cn.cutOff.Load():
-		return cn.wrapError(ErrNoQuorum)
 	}
-	return nil
+	return cn.QuorumError()
 }
 
 // View returns the latest state.
@@ -320,21 +321,21 @@ func (m *Mirror) Await(ctx context.Context, rev int64) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := m.client.conns.currentCluster()
+	from := m.client.conns.Cluster()
 	lost := func() bool {
-		now := m.client.conns.currentCluster()
-		return from.isPast(rev) || now != from && (!now.continues(from) || now.hasDropped(rev))
+		now := m.client.conns.Cluster()
+		return from.IsPast(rev) || now != from && (!now.Continues(from) || now.HasDropped(rev))
 	}
 	var rejected error
 	view, err := m.awaitView(ctx, func(v *View) bool {
-		if (v.cluster.isOrContinues(from) || from.continues(v.cluster)) && v.rev >= rev {
+		if (v.cluster.IsOrContinues(from) || from.Continues(v.cluster)) && v.rev >= rev {
 			return true
 		}
 		rejected = m.rejectedFrom(rev)
 		return rejected != nil || lost()
 	})
 	if err == nil && lost() {
-		return nil, m.wrapError(otherCluster{ErrTooLate, m.client.conns.currentCluster().move})
+		return nil, m.wrapError(m.client.conns.Cluster().TooLateError())
 	}
 	if rejected != nil {
 		return nil, m.wrapError(rejected)
@@ -384,7 +385,7 @@ func (m *Mirror) wrapError(err error) error { return fmt.Errorf("mirror %s: %w",
 
 // finish ends the mirror after its last work.
 func (m *Mirror) finish(why error) {
-	if m.heals && m.client.conns.isClosed() {
+	if m.heals && m.client.conns.IsClosed() {
 		why = ErrClosed
 	}
 	m.end(m.wrapError(why))
@@ -396,7 +397,7 @@ func (m *Mirror) finish(why error) {
 func isTooLate(err error) bool { return errors.Is(err, ErrTooLate) }
 
 // isTransient reports whether a new attempt may succeed later, at a newer revision if necessary.
-func isTransient(err error) bool { return isAny(err, ErrTooLate, ErrNoQuorum, ErrReadonly) }
+func isTransient(err error) bool { return conn.IsAny(err, ErrTooLate, ErrNoQuorum, ErrReadonly) }
 
 // selection says which files to read.
 type selection struct {
@@ -423,7 +424,7 @@ func (c *Client) readAll(
 	round int,
 	again func(error) bool,
 ) (view *View, err error) {
-	for ; sleep(ctx, backoff(round, c.conns.cfg.MaxBackoff)); round++ {
+	for ; retry.Sleep(ctx, retry.Backoff(round, c.cfg.MaxBackoff)); round++ {
 		if view, err = c.readFiles(ctx, files); !again(err) {
 			return view, err
 		}
@@ -435,11 +436,11 @@ func (c *Client) readAll(
 }
 
 func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) {
-	cn := c.conns.current.Load()
-	from := cn.cluster
+	cn := c.conns.Current()
+	from := cn.Cluster
 	rev, err := c.Rev(ctx)
 	if err == nil {
-		cn.cutOff.Store(false) // the read proves quorum; the next regular check is seconds away
+		cn.NoteQuorum() // the read proves quorum; the next regular check is seconds away
 	}
 	if err != nil || rev == 0 { // nothing was ever written
 		return &View{cluster: from}, err
@@ -448,7 +449,7 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 }
 
 // readFilesAt reads files at a revision of a cluster.
-func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection, rev int64) (*View, error) {
+func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files selection, rev int64) (*View, error) {
 	view := &View{rev: rev, readRev: rev, cluster: from}
 	if files.root {
 		var err error
@@ -465,11 +466,11 @@ func (c *Client) readFilesAt(ctx context.Context, from *cluster, files selection
 		place: files.place, onDisk: files.onDisk,
 	}
 
-	for r, err := range c.replies(ctx, from, cur) {
+	for r, err := range c.conns.Replies(ctx, from, cur) {
 		if err != nil {
-			return nil, callError(cur.verb, files.glob, err)
+			return nil, conn.CallError(cur.verb, files.glob, err)
 		}
-		found, onDisk = append(found, newFile(&r)), r.has(proto.Response_DURABLE)
+		found, onDisk = append(found, newFile(&r)), r.Has(proto.Response_DURABLE)
 	}
 
 	if files.place != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
@@ -19,7 +21,7 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 	for round := 0; ; round++ {
 		begun := time.Now()
 		err := m.applyChanges(ctx, w)
-		if time.Since(begun) > stableAfter {
+		if time.Since(begun) > retry.StableAfter {
 			round = 0
 		}
 		if w, err = m.catchUp(ctx, err, round); err != nil {
@@ -31,7 +33,7 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 // isFinal reports whether err ends the mirror. A program's mirror ends only by Close, or with its client.
 // A mirror of the package itself leaves the retries to its owner.
 func (m *Mirror) isFinal(ctx context.Context, err error) bool {
-	isClientOver := errors.Is(err, ErrClosed) || m.client.conns.cfg.Pinned && errors.Is(err, ErrLost)
+	isClientOver := errors.Is(err, ErrClosed) || m.client.cfg.Pinned && errors.Is(err, ErrLost)
 	return ctx.Err() != nil || isClientOver || !m.heals && !isTooLate(err)
 }
 
@@ -44,7 +46,7 @@ func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _
 			return nil, err
 		}
 		m.noteProblem(err)
-		mustRead = mustRead || isAny(err, ErrTooLate, ErrPermission)
+		mustRead = mustRead || conn.IsAny(err, ErrTooLate, ErrPermission)
 		if errors.Is(err, ErrRightsChanged) {
 			// A mirror with a check may reject the new files, and then save no new copy. So it drops its copy
 			// only if a file has disappeared: see readAgain.
@@ -53,7 +55,7 @@ func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _
 			}
 		}
 
-		if !sleep(ctx, backoff(round, m.client.conns.cfg.MaxBackoff)) {
+		if !retry.Sleep(ctx, retry.Backoff(round, m.client.cfg.MaxBackoff)) {
 			return nil, ctx.Err()
 		}
 		if mustRead {
@@ -64,7 +66,7 @@ func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _
 	}
 	if m.isProblemLogged {
 		m.isProblemLogged = false
-		m.client.conns.cfg.Log.Info(clientlog.MirrorHealed, "glob", m.glob)
+		m.client.cfg.Log.Info(clientlog.MirrorHealed, "glob", m.glob)
 	}
 	return w, nil
 }
@@ -74,7 +76,7 @@ func (m *Mirror) catchUp(ctx context.Context, err error, round int) (w *Watch, _
 func (m *Mirror) noteProblem(err error) {
 	m.setBehind(err)
 	if isTooLate(err) {
-		m.client.conns.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
+		m.client.cfg.Log.Info("a mirror begins anew", "glob", m.glob, "why", err)
 	} else if !m.isProblemLogged {
 		m.isProblemLogged = true
 		m.mistakes.warn(clientlog.MirrorWaits, "glob", m.glob, "err", err)
@@ -83,7 +85,7 @@ func (m *Mirror) noteProblem(err error) {
 
 // readAgain replaces the mirror's view by a new read of all files.
 func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
-	begun, login := time.Now(), m.client.conns.current.Load().login.Load()
+	begun, login := time.Now(), m.client.conns.Current().LatestLogin()
 	view, err := m.readWholeView(ctx, 0, isTransient)
 	if err != nil {
 		m.handleDenial(ctx, err, login)
@@ -102,7 +104,7 @@ func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
 //
 // A node gives the same answer in both cases, but lets every valid login read the cluster's name. sentWith is
 // the connection's login before the read.
-func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *login) {
+func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *conn.Login) {
 	refusal, ok := errors.AsType[*Error](denial)
 	if !m.heals || !ok || !errors.Is(denial, ErrPermission) {
 		return
@@ -112,17 +114,17 @@ func (m *Mirror) handleDenial(ctx context.Context, denial error, sentWith *login
 		return
 	}
 
-	cn := m.client.conns.current.Load()
+	cn := m.client.conns.Current()
 	_, _, err := m.client.Get(ctx, ctl.Name)
 	if errors.Is(err, ErrPermission) {
 		m.keeper.noteRefusal("")
 	}
-	rev := cn.cluster.seen.Load() // at least the revision of the refused read
+	rev := cn.Cluster.HighestSeen() // at least the revision of the refused read
 	// With a login that is newer than the read, the next read decides.
-	if err != nil || cn != m.client.conns.current.Load() || sentWith != nil && sentWith != cn.login.Load() {
+	if err != nil || cn != m.client.conns.Current() || sentWith != nil && sentWith != cn.LatestLogin() {
 		return
 	}
-	empty := &View{rev: rev, readRev: rev, cluster: cn.cluster, forbidden: m.wrapError(denial), mirror: m}
+	empty := &View{rev: rev, readRev: rev, cluster: cn.Cluster, forbidden: m.wrapError(denial), mirror: m}
 	if m.keeper != nil {
 		empty.root, _ = m.client.readRoot(ctx, empty) // an unknown cluster counts as that of the copy
 		m.keeper.noteRefusal(empty.root)
@@ -148,8 +150,8 @@ func (m *Mirror) hideFiles(empty *View, denial error) {
 // watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
 // no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
-	return m.client.newWatch(ctx, v.cluster, &watchCursor{
-		glob: m.filesGlob(), from: v.rev + 1, shown: v.rev, noMove: true, sameRights: true, progress: m.keeper != nil,
+	return m.client.newWatch(ctx, v.cluster, &conn.WatchCursor{
+		Glob: m.filesGlob(), From: v.rev + 1, Shown: v.rev, NoMove: true, SameRights: true, Progress: m.keeper != nil,
 	})
 }
 
@@ -159,9 +161,9 @@ func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error
 	if err != nil {
 		return nil, err
 	}
-	if err := w.stream.awaitAccepted(); err != nil {
+	if err := w.stream.AwaitAccepted(); err != nil {
 		w.Close()
-		return nil, callError(proto.Request_WATCH, m.glob, err)
+		return nil, conn.CallError(proto.Request_WATCH, m.glob, err)
 	}
 	return w, nil
 }
@@ -186,7 +188,7 @@ func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
 			continue
 		}
 
-		upTo, from := batch[n-1].Rev, w.stream.latestCluster()
+		upTo, from := batch[n-1].Rev, w.stream.LatestCluster()
 		if changes := slices.DeleteFunc(batch[:n], func(ev Event) bool { return ev.Path == "" }); len(changes) > 0 {
 			next := m.latest.withChanges(changes)
 			next.cluster = from

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 )
@@ -28,7 +29,7 @@ func (m *Mirror) readWholeView(ctx context.Context, round int, again func(error)
 	}
 
 	begun, _, err := m.client.Get(ctx, ctl.Begun, view.readOption())
-	if err != nil && !isAny(err, ErrNoEnt, ErrPermission) {
+	if err != nil && !conn.IsAny(err, ErrNoEnt, ErrPermission) {
 		return nil, err
 	}
 	if services.IsRelisting(begun) && (shown != nil || m.keeper.hasInstanceBeyond(view)) {

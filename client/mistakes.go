@@ -3,14 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/ha/doozer/store"
 )
 
 // This file finds the mistakes of a program. Most are errors. A mistake is only a warning if the result of
@@ -108,7 +105,7 @@ func checkLimitUnit(name string, d time.Duration) error {
 // checkGlob warns if a glob selects the files below a file, and so can match none. opts are those of the
 // read that has found no file.
 func (c *Client) checkGlob(ctx context.Context, glob string, opts ...ReadOption) {
-	log, path := c.conns.cfg.mistakes, strings.TrimSuffix(strings.TrimSuffix(glob, "/**"), "/*")
+	log, path := c.cfg.mistakes, strings.TrimSuffix(strings.TrimSuffix(glob, "/**"), "/*")
 	if path == "" || path == glob || hasWildcard(path) || !log.shouldCheck(ctx, "glob", glob) {
 		return
 	}
@@ -132,7 +129,7 @@ func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) erro
 	case rev > 0:
 		return fmt.Errorf("%w: %s is a file", ErrNotDir, dir)
 	case rev == Dir && entries > 0:
-		c.conns.cfg.mistakes.warnOnce("the directory of a service, an election or a barrier has only subdirectories",
+		c.cfg.mistakes.warnOnce("the directory of a service, an election or a barrier has only subdirectories",
 			"path", dir)
 	}
 	return nil
@@ -161,19 +158,4 @@ func (m *Mirror) checkCovered(path string) {
 	if !m.isMissReported.Swap(true) {
 		m.mistakes.warnOnce("a mirror is asked for a path that its glob does not match", "glob", m.glob, "path", path)
 	}
-}
-
-// explainBadPath adds the cause to a node's refusal of a path or a glob, which has only the code.
-func explainBadPath(err error, path string, isGlob bool) error {
-	if refusal, ok := errors.AsType[*Error](err); !ok || refusal.Code != ErrBadPath.Code {
-		return err
-	}
-	cause := store.CheckPath(path)
-	if isGlob {
-		_, cause = store.CompileGlob(path)
-	}
-	if bad, ok := errors.AsType[*store.PathError](cause); ok {
-		return fmt.Errorf("%w: %s", err, bad.Why)
-	}
-	return err
 }

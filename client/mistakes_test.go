@@ -79,7 +79,7 @@ var slips = map[string]slip{
 		return err
 	}},
 	"a client for each call": {"file=/file", func(ctx context.Context, c *Client) error {
-		own, err := Config{DialContext: c.conns.cfg.DialContext}.Dial(ctx, c.Addr())
+		own, err := Config{DialContext: c.cfg.DialContext}.Dial(ctx, c.Addr())
 		if err != nil {
 			return err
 		}
@@ -227,7 +227,7 @@ func TestNoSlipIsSilent(t *testing.T) {
 		for name, slip := range slips {
 			c := dialClient(t, Config{}, addr)
 			err := slip.run(t.Context(), c)
-			if err == nil && !c.conns.isClosed() {
+			if err == nil && !c.conns.IsClosed() {
 				err = slip.run(t.Context(), c) // a repetition causes no second warning
 			}
 			time.Sleep(time.Second)

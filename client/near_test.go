@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/seeded"
 	"github.com/ha/doozer/proto"
@@ -56,7 +56,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 func (w *distantCluster) connect() *Client {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		trip := func() time.Duration { return w.trips[addr] + w.rand.Duration(w.noise+1) }
-		if !sleep(ctx, trip()) {
+		if !retry.Sleep(ctx, trip()) {
 			return nil, ctx.Err()
 		}
 		nc, err := w.dial(ctx, network, addr)
@@ -84,7 +84,7 @@ func (w *distantCluster) countDials() (n int) {
 	return n
 }
 
-func dialedAddr(c *Client) string { return c.conns.current.Load().addr }
+func dialedAddr(c *Client) string { return c.conns.Current().Inspect().Addr }
 
 // Dial takes the nearest node. It does not wait for a far or a dead one, and they get no handshake.
 func TestDialTakesNearNode(t *testing.T) {
@@ -121,9 +121,9 @@ func TestClientStaysAtNearNode(t *testing.T) {
 		withDistances(t, trip, trip, trip-2, func(t *testing.T, w *distantCluster) {
 			c := w.connect()
 			defer c.Close()
-			first := c.conns.current.Load()
+			first := c.conns.Current()
 			time.Sleep(10 * time.Minute)
-			assert.T(t, first == c.conns.current.Load())
+			assert.T(t, first == c.conns.Current())
 			assert.T(t, w.countDials() <= maxDials, w.countDials())
 		})
 	}
@@ -139,12 +139,12 @@ func TestClientReturnsToNearNode(t *testing.T) {
 			w.cut("a:1")
 			time.Sleep(minProbeInterval / 2)
 			assert.Equal(t, "b:1", dialedAddr(c))
-			second := c.conns.current.Load()
+			second := c.conns.Current()
 
 			w.do("a:1", refuseVerb(proto.Request_REV, proto.Response_OTHER, "no quorum"))
 			w.do("a:1", func(a *fakeMember) { a.refuse = false })
 			time.Sleep(3 * maxProbeInterval)
-			assert.T(t, second == c.conns.current.Load())
+			assert.T(t, second == c.conns.Current())
 
 			w.do("a:1", func(a *fakeMember) { a.answer = nil })
 			time.Sleep(maxProbeInterval + time.Second)
@@ -173,7 +173,7 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 		c := w.connect()
 		defer c.Close()
 		time.Sleep(time.Second)
-		c.conns.nodes.setAddr("b:1", "b:1")
+		c.conns.SetNodeAddr("b:1", "b:1")
 		w.do("a:1", func(a *fakeMember) { a.refuse = false })
 		time.Sleep(2 * maxProbeInterval)
 		assert.Equal(t, "b:1", dialedAddr(c))
@@ -185,7 +185,7 @@ func TestClientDelaysMoveToNearNode(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Second)
-		c.conns.nodes.setAddr("a:1", "a:1")
+		c.conns.SetNodeAddr("a:1", "a:1")
 		time.Sleep(2 * maxProbeInterval)
 		assert.Equal(t, "b:1", dialedAddr(c))
 
@@ -203,11 +203,11 @@ func TestSubstituteIsAnotherNode(t *testing.T) {
 		c := w.connect()
 		defer c.Close()
 		time.Sleep(time.Second)
-		c.conns.nodes.replaceFound(map[string]string{"a:1": "a:1", "b:1": "b:1", "c:1": "c:1"})
+		c.conns.ReplaceNodes(map[string]string{"a:1": "a:1", "b:1": "b:1", "c:1": "c:1"})
 		w.do("a:1", func(a *fakeMember) { a.mute = true })
 		before := w.got("a:1", proto.Request_SELF)
 
-		c.conns.nodes.setGiven([]string{"alias:1"})
+		c.conns.ReplaceGivenAddrs([]string{"alias:1"})
 		assert.Equal(t, nil, c.Nop(t.Context()))
 		assert.Equal(t, "b:1", dialedAddr(c))
 		assert.Equal(t, before, w.got("a:1", proto.Request_SELF))

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/kit/poll"
@@ -179,7 +179,7 @@ func TestCallsOfOpenedClient(t *testing.T) {
 		_, err := c.WithCopy(s.saved).Mirror(ctx, "/shop/**")
 		assert.T(t, errors.Is(err, context.DeadlineExceeded) && errors.Is(err, ErrUnreachable), err)
 		_, err = impatient.Set(t.Context(), "/shop/title", Clobber, nil)
-		assert.T(t, errors.Is(err, ErrUnreachable) && !isUnknown(err), err)
+		assert.T(t, errors.Is(err, ErrUnreachable) && !conn.IsUnknown(err), err)
 		time.AfterFunc(time.Second, func() { closed.Close() })
 		_, err = closed.Mirror(t.Context(), "/shop/**")
 		assert.T(t, errors.Is(err, ErrClosed), err)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -17,8 +18,8 @@ func Past(rev int64) ReadOption { return ReadOption{rev: rev, at: true, past: tr
 // client asks other nodes, and then returns [ErrTooLate], whose text says how far they go.
 func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_REV)
-	cl.setRead(opts)
-	cl.msg.Time = new(at.UnixMilli())
+	setRead(&cl.Request, opts)
+	cl.Msg.Time = new(at.UnixMilli())
 	return c.askPastRev(ctx, cl)
 }
 
@@ -27,21 +28,16 @@ func (c *Client) RevAt(ctx context.Context, at time.Time, opts ...ReadOption) (r
 // has a deletion, the error is [ErrNoEnt]. Other errors are those of [Client.RevAt].
 func (c *Client) LastChange(ctx context.Context, path string) (rev int64, err error) {
 	cl := c.readCall(proto.Request_REV, path, nil)
-	cl.msg.Past = &isTrue
+	cl.Msg.Past = &isTrue
 	return c.askPastRev(ctx, cl)
 }
 
-// asksPastRev reports whether a call is one of RevAt or LastChange.
-func (cl *call) asksPastRev() bool {
-	return cl.msg.Time != nil || cl.msg.GetVerb() == proto.Request_REV && cl.msg.Path != nil
-}
-
-func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error) {
+func (c *Client) askPastRev(ctx context.Context, cl *conn.Call) (rev int64, err error) {
 	r, err := c.do(ctx, cl)
 	if err != nil {
 		return 0, err
 	}
-	return r.rev, nil
+	return r.Rev, nil
 }
 
 // Log returns the newest changes that pass a filter, of the files that match a glob, or lie at or
@@ -50,19 +46,19 @@ func (c *Client) askPastRev(ctx context.Context, cl *call) (rev int64, err error
 func (c *Client) Log(ctx context.Context, path string, f proto.LogFilter, opts ...ReadOption) (*proto.LogPage, error) {
 	filter, err := json.Marshal(f)
 	if err != nil {
-		return nil, callError(proto.Request_LOG, path, err)
+		return nil, conn.CallError(proto.Request_LOG, path, err)
 	}
 	cl := c.readCall(proto.Request_LOG, path, opts)
-	cl.msg.Value, cl.msg.Past = filter, &isTrue
+	cl.Msg.Value, cl.Msg.Past = filter, &isTrue
 	r, err := c.do(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
 
 	page := new(proto.LogPage)
-	err = json.Unmarshal(r.value, page)
+	err = json.Unmarshal(r.Value, page)
 	if err != nil {
-		return nil, callError(proto.Request_LOG, path, err)
+		return nil, conn.CallError(proto.Request_LOG, path, err)
 	}
 	return page, nil
 }

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"slices"
+
+	"github.com/ha/doozer/client/internal/conn"
 )
 
 // Read is one read of [Client.ReadAll]: of a file if Path is set, and otherwise a search.
@@ -51,10 +53,10 @@ func (c *Client) ReadAll(ctx context.Context, reads []Read, opts ...ReadOption) 
 // each is an ordinary call or stream, which continues at another node if this one fails.
 func (c *Client) readTogether(ctx context.Context, reads []Read, opts []ReadOption) []ReadResult {
 	type open struct {
-		file   *call
+		file   *conn.Call
 		search *openSearch
 	}
-	cn, all := c.conns.current.Load(), make([]open, len(reads))
+	cn, all := c.conns.Current(), make([]open, len(reads))
 	for i := range reads {
 		rd, opts := &reads[i], opts
 		if rd.At != 0 {
@@ -64,11 +66,10 @@ func (c *Client) readTogether(ctx context.Context, reads []Read, opts []ReadOpti
 			all[i].search = c.beginSearch(ctx, rd.Search, opts, cn)
 		} else {
 			all[i].file = c.fileCall(rd.Path, rd.NoValue, opts)
-			c.queueCall(ctx, cn, all[i].file)
+			c.conns.QueueCall(ctx, cn, all[i].file)
 		}
 	}
-	cn.mu.Lock()
-	cn.unlockAndFlush()
+	cn.Flush()
 
 	results, files := make([]ReadResult, len(reads)), make([]File, len(reads))
 	for i, o := range all {
@@ -80,16 +81,4 @@ func (c *Client) readTogether(ctx context.Context, reads []Read, opts []ReadOpti
 		}
 	}
 	return results
-}
-
-// queueCall queues the first attempt of a read on cn, without writing it. The caller must flush cn, and
-// then pass the call to Client.do. If cn does not take the call, do sends it as usual.
-func (c *Client) queueCall(ctx context.Context, cn *conn, cl *call) {
-	if cl.checkCluster(c.conns.clusterOf(&cl.request, cn), cn.cluster) != nil {
-		return
-	}
-	cl.hedges, cl.heldOn, cl.queuedWith = !c.conns.cfg.Pinned, cn, cn.login.Load()
-	if _, err := cn.sendRequest(ctx, &cl.request, cl, false); err == nil {
-		cl.queuedOn = cn
-	}
 }

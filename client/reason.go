@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
@@ -45,10 +46,10 @@ type reason struct {
 }
 
 // reasonIn returns the reason that a context has for the request, or nil.
-func (q *request) reasonIn(ctx context.Context) *reason {
-	switch q.verb {
+func reasonIn(ctx context.Context, q *conn.Request) *reason {
+	switch q.Verb {
 	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
-		if why, _ := ctx.Value(reasonKey{}).(*reason); why != nil && len(why.text) > 0 && q.takesReason() {
+		if why, _ := ctx.Value(reasonKey{}).(*reason); why != nil && len(why.text) > 0 && takesReason(q) {
 			return why
 		}
 	}
@@ -57,11 +58,11 @@ func (q *request) reasonIn(ctx context.Context) *reason {
 
 // takesReason reports whether a write can change a file for which the cluster keeps the text from
 // WithReason.
-func (q *request) takesReason() bool {
-	if q.verb != proto.Request_TXN {
-		return origin.TakesReason(q.path)
+func takesReason(q *conn.Request) bool {
+	if q.Verb != proto.Request_TXN {
+		return origin.TakesReason(q.Path)
 	}
-	return slices.ContainsFunc(q.msg.Steps, func(st *proto.Step) bool {
+	return slices.ContainsFunc(q.Msg.Steps, func(st *proto.Step) bool {
 		return (&proto.CallStep{Kind: st.GetKind()}).Changes() && origin.TakesReason(st.GetPath())
 	})
 }

@@ -55,7 +55,7 @@ func TestReasonThatIsNotKept(t *testing.T) {
 			assert.T(t, err != nil && strings.Contains(err.Error(), want), err)
 
 			cl := c.callAt(proto.Request_SET, "/d/a", Missing, nil) // the node checks it, too
-			cl.msg.Reason = []byte(text)
+			cl.Msg.Reason = []byte(text)
 			_, err = c.do(t.Context(), cl)
 			assert.T(t, errors.Is(err, ErrOther) && strings.Contains(err.Error(), want), err)
 		}

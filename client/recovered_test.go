@@ -269,7 +269,7 @@ func TestClientNeverGoesToSupersededCluster(t *testing.T) {
 			w.do("a:1", func(a *fakeMember) { a.refuse = true })
 			w.cut("a:1")
 			time.Sleep(time.Minute)
-			id, _ := c.conns.currentCluster().getID()
+			id, _ := c.conns.Cluster().ID()
 			assert.Equal(t, other.want, id, other.id)
 		})
 	}
@@ -286,7 +286,7 @@ func TestWatchFindsNodeWithHistory(t *testing.T) {
 			defer c.Close()
 			synctest.Wait()
 			for _, addr := range addrs {
-				c.conns.nodes.setAddr(addr, addr)
+				c.conns.SetNodeAddr(addr, addr)
 				w.do(addr, keepsFrom(rev))
 			}
 			w.do("g:1", func(a *fakeMember) { a.refuse = true; keepsFrom(rev - 1)(a) })
@@ -314,7 +314,7 @@ func TestWaitIsTooLateSoon(t *testing.T) {
 		defer c.Close()
 		synctest.Wait()
 		for _, addr := range addrs {
-			c.conns.nodes.setAddr(addr, addr)
+			c.conns.SetNodeAddr(addr, addr)
 		}
 		w.do("a:1", keepsFrom(rev))
 		w.do("b:1", func(a *fakeMember) { a.refuse = true })
@@ -322,13 +322,13 @@ func TestWaitIsTooLateSoon(t *testing.T) {
 		for _, moves := range []int{0, 7} {
 			for made := 0; made < moves || dialedAddr(c) != "a:1"; time.Sleep(time.Second) {
 				w.do("b:1", setDown(false))
-				if next, _ := c.conns.moveAway(t.Context(), c.conns.current.Load(), ErrReadonly); next != nil {
+				if c.conns.TryMove(t.Context()) {
 					made++
 				}
 			}
 			w.do("b:1", setDown(true))
 			synctest.Wait()
-			c.conns.nodes.replaceFound(map[string]string{"a:1": "a:1", "b:1": "b:1"})
+			c.conns.ReplaceNodes(map[string]string{"a:1": "a:1", "b:1": "b:1"})
 			began := time.Now()
 			_, err := c.Wait(t.Context(), "/x*", rev)
 			assert.T(t, errors.Is(err, ErrTooLate), err)

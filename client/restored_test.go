@@ -113,12 +113,7 @@ func expectSeen(t *testing.T, w *Watch, memory map[string]int64) {
 
 // countRequests returns the number of open requests on a client's connection. Two of them are
 // watches, and one of these is the client's own.
-func countRequests(c *Client) int {
-	cn := c.conns.current.Load()
-	cn.mu.Lock()
-	defer cn.mu.Unlock()
-	return len(cn.requests)
-}
+func countRequests(c *Client) int { return c.conns.Current().Inspect().OpenRequests }
 
 // expectPastReads uses all that is remembered of the dead cluster.
 func expectPastReads(t *testing.T, c *Client, memory map[string]int64) {

@@ -3,14 +3,14 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/client/internal/savedcopy"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
@@ -58,7 +58,7 @@ type SavedCopy struct {
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/proto.md describes the file.
 func (c *Client) WithCopy(saved SavedCopy) *Client {
-	return &Client{conns: c.conns, durable: c.durable, saved: &saved}
+	return &Client{shared: c.shared, durable: c.durable, saved: &saved}
 }
 
 // SavedMirror is [Client.Mirror] after [Client.WithCopy], with a client of its own that the mirror's Close
@@ -77,7 +77,7 @@ func (cfg Config) startSavedMirror(
 	if err != nil {
 		return nil, err
 	}
-	c.conns.copies.failsFast = !cfg.Patient
+	c.copies.failsFast = !cfg.Patient
 	m, err := c.WithCopy(saved).startWatchedMirror(ctx, glob, check)
 	if err != nil {
 		c.Close()
@@ -93,7 +93,7 @@ func (m *Mirror) startWithCopy(ctx context.Context, saved SavedCopy) error {
 		return err
 	}
 	conns := m.client.conns
-	source := savedcopy.Source{Addresses: conns.copies.addrs, Glob: m.glob, User: userOf(*conns.dialer.secret.Load())}
+	source := savedcopy.Source{Addresses: m.client.copies.addrs, Glob: m.glob, User: conns.UserHash()}
 	file, err := savedcopy.Open(saved.File, source)
 	if err != nil {
 		return err
@@ -103,17 +103,17 @@ func (m *Mirror) startWithCopy(ctx context.Context, saved SavedCopy) error {
 		live: make(chan struct{}), failed: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
 	m.keeper = k
-	waited, err := conns.copies.addKeeper(k)
+	waited, err := m.client.copies.addKeeper(k)
 	if err != nil {
 		return m.wrapError(err)
 	}
-	if !conns.startBackground(func() { m.finish(k.runMirror(ctx)) }) {
-		conns.copies.removeKeeper(k)
+	if !conns.StartBackground(func() { m.finish(k.runMirror(ctx)) }) {
+		m.client.copies.removeKeeper(k)
 		return m.wrapError(ErrClosed)
 	}
 
 	wait, least := cmp.Or(saved.Wait, DefaultSavedWait), time.Duration(0)
-	if conns.current.Load().problem() == nil {
+	if conns.Current().Problem() == nil {
 		least = min(wait, leastConnectedWait)
 	}
 	if err = k.awaitFirstView(ctx, max(wait-waited, least)); err != nil {
@@ -153,24 +153,11 @@ func (cfg Config) addrsOfCopy(u *URI) []string {
 // not say.
 func (c *Client) readRoot(ctx context.Context, v *View) (string, error) {
 	begun, _, err := c.Get(ctx, ctl.Begun, v.readOption())
-	if err != nil && !isAny(err, ErrNoEnt, ErrPermission) {
+	if err != nil && !conn.IsAny(err, ErrNoEnt, ErrPermission) {
 		return "", err
 	}
-	id, _ := v.cluster.getID()
+	id, _ := v.cluster.ID()
 	return lineage.RootOf(id, begun), nil
-}
-
-// minUserSecret is the length of the shortest secret that a user can have.
-const minUserSecret = 20
-
-// userOf returns the SHA-256 of the name in the secret of a user, or "". The client cannot tell
-// that name from the beginning of a secret of the cluster that has a colon, so it saves no name as
-// text. Even if the beginning is guessed from its hash, minUserSecret bytes stay unknown.
-func userOf(secret string) string {
-	if name, rest, _ := strings.Cut(secret, ":"); len(rest) >= minUserSecret {
-		return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
-	}
-	return ""
 }
 
 const (
@@ -211,7 +198,7 @@ type copyKeeper struct {
 
 // position is a revision of a cluster.
 type position struct {
-	cluster *cluster
+	cluster *conn.Cluster
 	rev     int64
 }
 
@@ -232,18 +219,18 @@ func (k *copyKeeper) awaitFirstView(ctx context.Context, wait time.Duration) err
 			if unusable = k.showCopy(ctx); unusable == nil {
 				return m.Err()
 			}
-			if failed = k.failed; conns.copies.failsFast {
-				startFailed = conns.startFailed
+			if failed = k.failed; m.client.copies.failsFast {
+				startFailed = conns.WhenStartFails()
 			} else {
 				m.mistakes.warn(clientlog.CopyUnusable, "why", unusable, "err", k.latestFailure())
 			}
 			continue
 		case <-startFailed:
-			if startFailed = nil; conns.hasConnected() {
+			if startFailed = nil; conns.HasConnected() {
 				continue
 			}
 		case <-failed:
-			if _, _, gaveUp := conns.latestConn(); gaveUp == nil && !conns.copies.failsFast {
+			if _, _, gaveUp := conns.Latest(); gaveUp == nil && !m.client.copies.failsFast {
 				continue
 			}
 		}
@@ -279,7 +266,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 	if len(files) > 0 && !hasWildcard(k.mirror.glob) && files[0].Path != k.mirror.glob {
 		k.mirror.isDir.Store(true)
 	}
-	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(cluster), saved: content.Time}
+	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(conn.Cluster), saved: content.Time}
 	rejected := k.mirror.checkView(ctx, view) // the copy may be from a program with another check
 	if rejected != nil {
 		return fmt.Errorf("%s: %w", k.file.Name(), rejected)
@@ -303,7 +290,7 @@ func (k *copyKeeper) runMirror(ctx context.Context) error {
 		stop()
 		running.Wait()
 		k.saveView()
-		m.client.conns.copies.removeKeeper(k)
+		m.client.copies.removeKeeper(k)
 	}()
 
 	w, err := k.becomeLive(ctx)
@@ -325,11 +312,11 @@ func (k *copyKeeper) runMirror(ctx context.Context) error {
 // mirror shows its copy, it retries every error. Before that, it retries only those of an outage.
 func (k *copyKeeper) becomeLive(ctx context.Context) (*Watch, error) {
 	m, conns := k.mirror, k.mirror.client.conns
-	for round := 0; sleep(ctx, backoff(round, conns.cfg.MaxBackoff)); round++ {
-		begun, login := time.Now(), conns.current.Load().login.Load()
+	for round := 0; retry.Sleep(ctx, retry.Backoff(round, m.client.cfg.MaxBackoff)); round++ {
+		begun, login := time.Now(), conns.Current().LatestLogin()
 		view, w, err := m.readAndWatch(ctx)
 		if err == nil {
-			conns.copies.noteAnswer(k)
+			m.client.copies.noteAnswer(k)
 			m.isProblemLogged = false
 			m.offerView(ctx, view)
 			k.noteRead(view, begun)
@@ -340,7 +327,7 @@ func (k *copyKeeper) becomeLive(ctx context.Context) (*Watch, error) {
 		}
 
 		m.handleDenial(ctx, err, login)
-		isOutage := !errors.Is(err, ErrPermission) && (isTransient(err) || isAny(err, ErrUnreachable, ErrFull, ErrLost))
+		isOutage := !errors.Is(err, ErrPermission) && (isTransient(err) || conn.IsAny(err, ErrUnreachable, ErrFull, ErrLost))
 		switch {
 		case m.isFinal(ctx, err), !isOutage && k.failStart(err):
 			return nil, err
@@ -375,10 +362,10 @@ func (k *copyKeeper) latestFailure() error {
 // files are current. The read needs a quorum, so a node that is cut off confirms nothing.
 func (k *copyKeeper) askRegularly(ctx context.Context) {
 	c := k.mirror.client
-	for sleep(ctx, jitter(confirmEvery)) {
-		at, from := time.Now(), c.conns.currentCluster()
+	for retry.Sleep(ctx, retry.Jitter(confirmEvery)) {
+		at, from := time.Now(), c.conns.Cluster()
 		rev, err := c.Rev(ctx)
-		if err != nil || from != c.conns.currentCluster() {
+		if err != nil || from != c.conns.Cluster() {
 			continue
 		}
 		k.mu.Lock()
@@ -393,7 +380,7 @@ func (k *copyKeeper) askRegularly(ctx context.Context) {
 }
 
 // noteApplied notes that the view has all changes up to a revision. k may be nil.
-func (k *copyKeeper) noteApplied(of *cluster, rev int64) {
+func (k *copyKeeper) noteApplied(of *conn.Cluster, rev int64) {
 	if k == nil || k.mirror.Rejected() != nil {
 		return
 	}
@@ -443,7 +430,7 @@ func (k *copyKeeper) saveChanges(ctx context.Context) {
 	for {
 		_, changed, _ := k.mirror.latestState()
 		begun := time.Now()
-		if k.saveView() && !sleep(ctx, max(savePause, saveShare*time.Since(begun))) {
+		if k.saveView() && !retry.Sleep(ctx, max(savePause, saveShare*time.Since(begun))) {
 			return
 		}
 		select {

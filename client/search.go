@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -67,14 +68,14 @@ func (c *Client) Search(ctx context.Context, s Search, opts ...ReadOption) (*Pag
 type openSearch struct {
 	asked  Search
 	cursor searchCursor
-	stream *stream
+	stream *conn.Stream
 	err    error // why there is no stream
 }
 
 // beginSearch sends the request of a search. If heldOn is not nil, the caller flushes that connection.
-func (c *Client) beginSearch(ctx context.Context, s Search, opts []ReadOption, heldOn *conn) *openSearch {
+func (c *Client) beginSearch(ctx context.Context, s Search, opts []ReadOption, heldOn *conn.Conn) *openSearch {
 	o := &openSearch{asked: s, cursor: searchCursor{search: s, opts: opts}}
-	o.stream, o.err = c.newHeldStream(ctx, c.conns.currentCluster(), &o.cursor, heldOn)
+	o.stream, o.err = c.conns.NewHeldStream(ctx, c.conns.Cluster(), &o.cursor, heldOn)
 	return o
 }
 
@@ -83,18 +84,18 @@ func (c *Client) finishSearch(ctx context.Context, o *openSearch) (Page, error) 
 	s, opts := o.asked, o.cursor.opts
 	for tries := 1; ; tries++ {
 		p, err := o.awaitPage()
-		if isTooLate(err) && !hasRevision(opts) && tries < maxRefusals {
+		if isTooLate(err) && !hasRevision(opts) && tries < conn.MaxRefusals {
 			o = c.beginSearch(ctx, s, opts, nil) // the connection was lost, and the next node has less history
 			continue
 		}
 		if err != nil {
-			return Page{}, callError(proto.Request_WALK, s.Glob, err)
+			return Page{}, conn.CallError(proto.Request_WALK, s.Glob, err)
 		}
 		// A search that asks about permissions means the path itself.
 		isEmpty := len(p.Files) == 0 && p.Count == 0 && (s.Count || !s.NoFiles)
 		if isEmpty && !s.SomeReadable && !s.AllReadable {
 			if isDir, err := c.isDirectory(ctx, s.Glob, opts...); err != nil {
-				return Page{}, callError(proto.Request_WALK, s.Glob, err)
+				return Page{}, conn.CallError(proto.Request_WALK, s.Glob, err)
 			} else if isDir {
 				s.Glob = globBelow(s.Glob)
 				o = c.beginSearch(ctx, s, opts, nil)
@@ -110,8 +111,8 @@ func (o *openSearch) awaitPage() (Page, error) {
 	if o.err != nil {
 		return Page{}, o.err
 	}
-	_, err := o.stream.next()
-	o.stream.close() // the cursor no longer changes
+	_, err := o.stream.Next()
+	o.stream.Close() // the cursor no longer changes
 	if err != nil && err != io.EOF {
 		return Page{}, err
 	}
@@ -130,16 +131,16 @@ type searchCursor struct {
 	bytes  int  // the length of the values in page
 }
 
-func (c *searchCursor) fillRequest(q *request) {
-	q.setVerb(proto.Request_WALK)
-	q.setPath(c.search.Glob)
-	q.setRead(c.opts)
+func (c *searchCursor) FillRequest(q *conn.Request) {
+	q.SetVerb(proto.Request_WALK)
+	q.SetPath(c.search.Glob)
+	setRead(q, c.opts)
 	if c.begun {
-		q.setRev(c.page.Rev)
+		q.SetRev(c.page.Rev)
 	}
 	if c.search.Limit > 0 {
-		q.limit = int32(min(max(c.search.Limit-len(c.page.Files), 1), math.MaxInt32)) // 0 would mean no limit
-		q.msg.Limit = &q.limit
+		q.Limit = int32(min(max(c.search.Limit-len(c.page.Files), 1), math.MaxInt32)) // 0 would mean no limit
+		q.Msg.Limit = &q.Limit
 	}
 
 	var parts proto.Page_Part
@@ -159,24 +160,24 @@ func (c *searchCursor) fillRequest(q *request) {
 		parts |= proto.Page_ALL_READABLE
 	}
 	s := c.search // a copy, because noteReply changes the search
-	q.msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}
+	q.Msg.Page = &proto.Page{From: &s.From, To: &s.To, After: &s.After, Parts: new(int32(parts))}
 	if s.Owner != "" {
-		q.msg.Page.Owner = &s.Owner
+		q.Msg.Page.Owner = &s.Owner
 	}
 }
 
-// noteReply implements cursor. It adds the files to the page itself, since the stream's queue would be full
+// NoteReply implements conn.Cursor. It adds the files to the page itself, since the stream's queue would be full
 // long before a large page is. It returns true only to end the search early, at Search.MaxBytes.
-func (c *searchCursor) noteReply(r *reply) bool {
-	switch isFile := r.has(proto.Response_SET_EVENT); {
+func (c *searchCursor) NoteReply(r *conn.Reply) bool {
+	switch isFile := r.Has(proto.Response_SET_EVENT); {
 	case !isFile && !c.begun:
-		c.begun, c.page.State, c.page.Count = true, State{r.rev, r.changed}, int(r.len)
+		c.begun, c.page.State, c.page.Count = true, State{r.Rev, r.Changed}, int(r.Len)
 		if s := &c.search; s.Count && !s.NoFiles && s.Limit == 0 && s.MaxBytes == 0 && s.After == "" {
 			c.page.Files = slices.Grow(c.page.Files, min(max(c.page.Count, 0), mostReserved))
 		}
 		return false
 	case !isFile:
-		c.page.More = c.page.More || r.has(proto.Response_MORE)
+		c.page.More = c.page.More || r.Has(proto.Response_MORE)
 		return false
 	}
 
@@ -192,9 +193,11 @@ func (c *searchCursor) noteReply(r *reply) bool {
 	if len(files) == cap(files) {
 		files = slices.Grow(files, len(files)) // append would copy a long page five times
 	}
-	c.page.Files, c.search.After = append(files, newFile(r)), r.path
-	c.bytes += len(r.value)
+	c.page.Files, c.search.After = append(files, newFile(r)), r.Path
+	c.bytes += len(r.Value)
 	return false
 }
 
-func (c *searchCursor) mayMove() bool { return needsHistory(c) }
+func (c *searchCursor) MayMove() bool { return conn.NeedsHistory(c) }
+
+func (c *searchCursor) IsCostlyToResume() bool { return false }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -16,7 +18,7 @@ import (
 // An error means that no cluster would accept the path or the value, or that the client is closed.
 func (c *Client) RegisterInBackground(service, id string, value []byte, check HealthCheck) (*Registration, error) {
 	r, err := c.newRegistration(service, id, value, check)
-	if err == nil && !c.conns.startBackground(r.registerEventually) {
+	if err == nil && !c.conns.StartBackground(r.registerEventually) {
 		r.stop()
 		return nil, fmt.Errorf("register %s: %w", r.paths[listed], ErrClosed)
 	}
@@ -46,7 +48,7 @@ func (cfg Config) RegisterInBackground(
 func checkInstance(service, id string, value []byte) error {
 	switch path := service + "/" + id; {
 	case store.CheckPath(path) != nil:
-		return explainBadPath(ErrBadPath, path, false)
+		return conn.ExplainBadPath(ErrBadPath, path, false)
 	case strings.Contains(id, "/") && strings.HasPrefix(service, services.DefaultDir+"/"):
 		return fmt.Errorf("%w: the id has a slash, so it would be no instance of its service", ErrBadPath)
 	case len(value) > proto.MaxValue:
@@ -57,7 +59,7 @@ func checkInstance(service, id string, value []byte) error {
 
 // registerEventually repeats the first registration until it succeeds, or the registration is closed.
 func (r *Registration) registerEventually() {
-	for round := 0; sleep(r.life, backoff(round, r.client.conns.cfg.MaxBackoff)); round++ {
+	for round := 0; retry.Sleep(r.life, retry.Backoff(round, r.client.cfg.MaxBackoff)); round++ {
 		err := r.registerFirst(r.life)
 		if err == nil {
 			return // Registration.run has taken over

@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/text/redact"
 )
 
@@ -99,7 +100,7 @@ func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason 
 			return
 		}
 		reason, changed := h.note(err, time.Now())
-		if !use(err, reason, changed) || !sleep(ctx, h.pause()) {
+		if !use(err, reason, changed) || !retry.Sleep(ctx, h.pause()) {
 			return
 		}
 	}

@@ -52,7 +52,7 @@ func (r *Registration) wantedFile() wantedFile {
 
 // watchesBoth reports whether the registration watches both its file in the service's directory and its
 // file below ctl.Unhealthy.
-func (r *Registration) watchesBoth() bool { return r.check != nil || r.client.conns.cfg.NoReplace }
+func (r *Registration) watchesBoth() bool { return r.check != nil || r.client.cfg.NoReplace }
 
 // watches reports whether the registration watches its file in place, which is listed (the service's
 // directory) or unlisted (below ctl.Unhealthy). Unless it watches both, it watches the unlisted file
@@ -101,7 +101,7 @@ func (r *Registration) repairFiles(ctx context.Context, views *[places]*View, wa
 
 	if isListed := right && want.place == listed; isListed != r.isListed {
 		r.isListed = isListed
-		r.client.conns.cfg.Log.Debug(clientlog.Listing, "path", r.paths[listed], "listed", isListed)
+		r.client.cfg.Log.Debug(clientlog.Listing, "path", r.paths[listed], "listed", isListed)
 	}
 	if right {
 		return nil
@@ -186,7 +186,7 @@ func (r *Registration) warnIfUnusable() {
 		r.unusable = ""
 	} else if err.Error() != r.unusable {
 		r.unusable = err.Error()
-		r.client.conns.cfg.mistakes.warn(clientlog.Unusable, "path", r.paths[listed], "why", err)
+		r.client.cfg.mistakes.warn(clientlog.Unusable, "path", r.paths[listed], "why", err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -32,7 +33,7 @@ func (m markState) requiredRev() int64 {
 
 // hidesMark reports whether an error can mean that the registration cannot access its drain mark. Not
 // every path can have a mark.
-func hidesMark(err error) bool { return isAny(err, ErrBadPath, ErrIsDir, ErrNotDir) }
+func hidesMark(err error) bool { return conn.IsAny(err, ErrBadPath, ErrIsDir, ErrNotDir) }
 
 func (r *Registration) markPath() string { return ctl.Drained + r.paths[listed] }
 
@@ -51,7 +52,7 @@ func (r *Registration) readMark(ctx context.Context) (changed bool, err error) {
 	if r.mark.isSet {
 		event = clientlog.Drained
 	}
-	r.client.conns.cfg.Log.Info(event, "path", r.paths[listed])
+	r.client.cfg.Log.Info(event, "path", r.paths[listed])
 	return true, nil
 }
 

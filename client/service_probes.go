@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/sys/lookup"
 )
 
@@ -128,7 +129,7 @@ func describeResponse(resp *http.Response) string {
 // CheckTCP returns a function for [HealthCheck] that connects to an address, host:port, and closes
 // the connection. The service works if it accepts.
 func CheckTCP(addr string) (func(ctx context.Context) error, error) {
-	if !isHostPort(addr) {
+	if !conn.IsHostPort(addr) {
 		return nil, fmt.Errorf("health check: %.80q is not of the form host:port", addr)
 	}
 	names := lookup.New(context.Background())

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
@@ -100,13 +102,13 @@ func (c *Client) newRegistration(service, id string, value []byte, check HealthC
 		return nil, fmt.Errorf("register %s: %w", path, err)
 	}
 	r := &Registration{
-		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: c.conns.cfg.mistakes,
+		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: c.cfg.mistakes,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
 		r.check, r.unhealthy = check.withDefaults(), notChecked
 	}
-	r.life, r.stop = context.WithCancel(c.conns.ctx)
+	r.life, r.stop = context.WithCancel(c.conns.Life())
 	return r, nil
 }
 
@@ -134,7 +136,7 @@ func (r *Registration) changeState(change func()) {
 // write. Then it tries another one.
 func (r *Registration) registerFirst(ctx context.Context) error {
 	isLost := func(err error) bool { return errors.Is(err, ErrSessionLost) }
-	return retry(ctx, isLost, func() error { return r.tryFirst(ctx) })
+	return retry.While(ctx, isLost, func() error { return r.tryFirst(ctx) })
 }
 
 // tryFirst makes one attempt at the first registration: it creates a session, writes the file, and
@@ -144,9 +146,9 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	again := func(err error) bool { return isAny(err, ErrOutcomeUnknown, errMarkChanged) }
-	err = retry(ctx, again, func() error {
-		if r.client.conns.cfg.NoReplace {
+	again := func(err error) bool { return conn.IsAny(err, ErrOutcomeUnknown, errMarkChanged) }
+	err = retry.While(ctx, again, func() error {
+		if r.client.cfg.NoReplace {
 			return r.writeIfUnchanged(ctx, r.wantedFile(), [places]int64{Missing, Missing})
 		}
 		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
@@ -155,7 +157,7 @@ func (r *Registration) tryFirst(ctx context.Context) error {
 		r.changeState(func() { r.written, r.refusal = true, nil })
 	}
 
-	if err == nil && !r.client.conns.startBackground(r.run) {
+	if err == nil && !r.client.conns.StartBackground(r.run) {
 		err = ErrClosed
 	}
 	switch {
@@ -234,8 +236,8 @@ func (r *Registration) Problem() error {
 	r.mu.Lock()
 	why := cmp.Or(r.err, r.refusal)
 	r.mu.Unlock()
-	if conns := r.client.conns; why == nil && conns.current.Load().problem() != nil {
-		why = conns.latestFailure()
+	if conns := r.client.conns; why == nil && conns.Current().Problem() != nil {
+		why = conns.LatestFailure()
 	}
 	return fmt.Errorf("register %s: %w", r.paths[listed], cmp.Or(why, errors.New("the cluster has not confirmed the session")))
 }
@@ -255,7 +257,7 @@ func (r *Registration) Close(ctx context.Context) error {
 	if r.ownsClient {
 		defer r.client.Close()
 	}
-	if r.session == nil || r.ownsClient && r.client.conns.ctx.Err() != nil {
+	if r.session == nil || r.ownsClient && r.client.conns.Life().Err() != nil {
 		return nil
 	}
 	return r.session.Close(ctx)
@@ -272,7 +274,7 @@ func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
 	if hasEnded {
 		ctx = context.WithoutCancel(ctx)
 	}
-	if !sleep(ctx, wait) && err == nil {
+	if !retry.Sleep(ctx, wait) && err == nil {
 		return ctx.Err()
 	}
 	return err
@@ -292,13 +294,13 @@ func (r *Registration) run() {
 	for round := 0; ; round++ {
 		begun := time.Now()
 		err := r.keepFile()
-		if time.Since(begun) > stableAfter {
+		if time.Since(begun) > retry.StableAfter {
 			round = 0
 		}
 		if r.noteFailure(err) {
 			r.unlistBySession()
 		}
-		if isAny(err, ErrReplaced, ErrClosed) || !sleep(r.life, backoff(round, time.Second)) {
+		if conn.IsAny(err, ErrReplaced, ErrClosed) || !retry.Sleep(r.life, retry.Backoff(round, time.Second)) {
 			r.setError(err) // before the session closes, or State would report "in doubt"
 			r.warnOfEnd()
 			r.session.closeAndLog(r.life)
@@ -312,7 +314,7 @@ func (r *Registration) warnOfEnd() {
 	switch err := r.Err(); {
 	case !errors.Is(err, ErrClosed):
 		r.mistakes.warnOnce("a registration has ended, so the server is not listed", "path", r.paths[listed], "why", err)
-	case r.client.conns.isClosed():
+	case r.client.conns.IsClosed():
 		r.mistakes.warnOfKind("a client was closed before its registration, so a server stays listed until the "+
 			"session's lease ends: call Registration.Close first", "path", r.paths[listed])
 	}
@@ -321,7 +323,7 @@ func (r *Registration) warnOfEnd() {
 // noteFailure reports whether an attempt has failed by a refusal that a person has to resolve. If so, that
 // becomes the registration's problem, and the first one in a row is logged.
 func (r *Registration) noteFailure(err error) (isRefusal bool) {
-	if !isAnswer(err) || isTransient(err) || isAny(err, ErrRevMismatch, ErrOutcomeUnknown) {
+	if !conn.IsAnswer(err) || isTransient(err) || conn.IsAny(err, ErrRevMismatch, ErrOutcomeUnknown) {
 		return false
 	}
 	var isFirst bool
@@ -350,7 +352,7 @@ func (r *Registration) unlistBySession() {
 
 // isFinal reports whether err should end Election.Run, because a new attempt would not help.
 func isFinal(err error) bool {
-	return isAny(err, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
+	return conn.IsAny(err, ErrClosed, ErrBadPath, ErrIsDir, ErrNotDir, ErrValueTooLarge, ErrHoldersDiffer)
 }
 
 func (r *Registration) setError(err error) {

@@ -175,10 +175,10 @@ func TestRegistrationMovesNobody(t *testing.T) {
 			setFile(t, c, "/noise", "")
 		}
 
-		at := c.conns.current.Load()
+		at := c.conns.Current()
 		err = r.repairFiles(shortContext(t), &[places]*View{old}, r.wantedFile())
 		assert.T(t, errors.Is(err, ErrTooLate), err)
-		assert.Equal(t, at.addr, c.conns.current.Load().addr)
+		assert.Equal(t, at.Inspect().Addr, c.conns.Current().Inspect().Addr)
 	})
 }
 

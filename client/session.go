@@ -9,7 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/client/internal/clock"
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -72,11 +75,11 @@ type Session struct {
 	replan     chan struct{} // cap 1: wakes keepRenewing after a shorter lease or a new lock
 
 	mu        sync.Mutex
-	renewedAt moment        // no member ends the session before renewedAt + lease
+	renewedAt clock.Moment  // no member ends the session before renewedAt + lease
 	lease     time.Duration // the lease of the renewal that began at renewedAt
 	leaseRev  int64         // the revision of /ctl/lease that the renewal at renewedAt has checked
 	attempted time.Duration // the lease of the latest renewal that was sent
-	loweredAt moment        // when a renewal last began with a shorter lease than the one before
+	loweredAt clock.Moment  // when a renewal last began with a shorter lease than the one before
 	delay     lockDelay
 
 	inDoubt      bool
@@ -86,9 +89,9 @@ type Session struct {
 	// entries has the paths of the session's files in lock queues, at most MaxLocks. The value is true
 	// while a file is in use, and false while it is being deleted.
 	entries   map[string]bool
-	sweptDirs []sweptDir // queues watched for abandoned entries, oldest first
-	leftDirs  string     // a glob that covers all lock queues the session has left; "": none
-	cluster   *cluster   // the cluster of the latest renewal: see noteCluster
+	sweptDirs []sweptDir    // queues watched for abandoned entries, oldest first
+	leftDirs  string        // a glob that covers all lock queues the session has left; "": none
+	cluster   *conn.Cluster // the cluster of the latest renewal: see noteCluster
 }
 
 // NewSession creates a session with a random name. It lasts until Close is called, it is lost, or the
@@ -97,20 +100,20 @@ type Session struct {
 // name, and the first session ends with its lease. With [Config.Persistent], a session whose creation
 // took too long is kept instead, and begins in doubt.
 func (c *Client) NewSession(ctx context.Context) (*Session, error) {
-	return c.newSession(ctx, c.conns.cfg.Persistent)
+	return c.newSession(ctx, c.cfg.Persistent)
 }
 
 func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, error) {
-	cfg := c.conns.cfg
+	cfg := c.cfg
 	s := &Session{
 		client:    c,
 		name:      rand.Text(),
 		label:     cfg.SessionLabel,
 		own:       cfg.SessionLease,
 		replan:    make(chan struct{}, 1),
-		renewedAt: now(),
+		renewedAt: clock.Now(),
 		entries:   make(map[string]bool),
-		cluster:   c.conns.currentCluster(),
+		cluster:   c.conns.Cluster(),
 
 		persistent:   persistent,
 		doubtChanged: make(chan struct{}),
@@ -122,15 +125,15 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		if err == nil && (persistent || s.age().until(reconnect.LostAfter) > 0) {
 			break
 		}
-		again := err == nil || isUnknown(err) ||
+		again := err == nil || conn.IsUnknown(err) ||
 			errors.Is(err, ErrRevMismatch) && !(cfg.OneCluster && errors.Is(err, ErrOtherCluster))
-		if !again || !sleep(ctx, backoff(round, retryPause)) {
+		if !again || !retry.Sleep(ctx, retry.Backoff(round, retry.MaxPause)) {
 			return nil, fmt.Errorf("session: %w", cmp.Or(err, ctx.Err()))
 		}
-		s.name, s.renewedAt = rand.Text(), now()
+		s.name, s.renewedAt = rand.Text(), clock.Now()
 	}
 
-	s.ctx, s.stop = context.WithCancelCause(c.conns.ctx)
+	s.ctx, s.stop = context.WithCancelCause(c.conns.Life())
 	s.guard = time.AfterFunc(reconnect.Never, s.guardAge)
 	s.guardAge()
 	s.startBackground(s.keepRenewing)
@@ -182,7 +185,7 @@ func (s *Session) Set(ctx context.Context, path string, rev int64, value []byte)
 //
 // If ctx has ended or is cancelled, as at SIGTERM, Close still tries for 2 s. So "defer s.Close(ctx)" works.
 func (s *Session) Close(ctx context.Context) error {
-	ctx, cancel := s.client.conns.cleanup.extend(ctx)
+	ctx, cancel := s.client.cleanup.extend(ctx)
 	defer cancel()
 	return s.closeWithin(ctx)
 }
@@ -211,7 +214,7 @@ func (s *Session) closeWithin(ctx context.Context) error {
 // files.
 func (s *Session) awaitCleared(ctx context.Context) {
 	note := ctl.Ended + "/" + s.name
-	for round := 0; sleep(ctx, backoff(round, retryPause)); round++ {
+	for round := 0; retry.Sleep(ctx, retry.Backoff(round, retry.MaxPause)); round++ {
 		_, rev, err := s.client.Get(ctx, note)
 		if err == nil && rev != Missing {
 			_, err = s.client.waitForEvent(ctx, note, rev+1)
@@ -225,7 +228,7 @@ func (s *Session) awaitCleared(ctx context.Context) {
 // closeAndLog closes the session, unless ctx ends first, and logs an error.
 func (s *Session) closeAndLog(ctx context.Context) {
 	if err := s.closeWithin(ctx); err != nil && ctx.Err() != context.Canceled {
-		s.client.conns.cfg.Log.Info("a session ends with its lease", "session", s.name, "err", err)
+		s.client.cfg.Log.Info("a session ends with its lease", "session", s.name, "err", err)
 	}
 }
 
@@ -241,7 +244,7 @@ func (s *Session) startBackground(f func()) {
 		return
 	}
 	s.running.Add(1)
-	if !s.client.conns.startBackground(func() { defer s.running.Done(); f() }) {
+	if !s.client.conns.StartBackground(func() { defer s.running.Done(); f() }) {
 		s.running.Done()
 	}
 }
@@ -250,16 +253,16 @@ func (s *Session) startBackground(f func()) {
 // known, and on disk if the cluster has journals. So no outage brings the file back, whichever
 // attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
-	return retry(ctx, isUnknown, func() error {
-		return c.writeDurablyIfPossible(ctx, func(c *Client) *call { return c.callAt(proto.Request_DEL, path, Clobber, nil) })
+	return retry.While(ctx, conn.IsUnknown, func() error {
+		return c.writeDurablyIfPossible(ctx, func(c *Client) *conn.Call { return c.callAt(proto.Request_DEL, path, Clobber, nil) })
 	})
 }
 
 // writeDurablyIfPossible sends the write that newWrite makes with its argument. The write is durable unless
 // the cluster has no journals. It can happen twice, so it must be idempotent.
-func (c *Client) writeDurablyIfPossible(ctx context.Context, newWrite func(*Client) *call) error {
+func (c *Client) writeDurablyIfPossible(ctx context.Context, newWrite func(*Client) *conn.Call) error {
 	durable := newWrite(c.Durable())
-	durable.fallsBack = true
+	durable.FallsBack = true
 	_, err := c.do(ctx, durable)
 	if errors.Is(err, ErrNoJournals) {
 		_, err = c.do(ctx, newWrite(c))

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ha/doozer/client/internal/clock"
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/reconnect"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -23,7 +26,7 @@ type sessionAge struct {
 func (s *Session) age() sessionAge {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return sessionAge{s.renewedAt.age(), s.lease, s.leaseRev}
+	return sessionAge{s.renewedAt.Age(), s.lease, s.leaseRev}
 }
 
 // until returns the time until the age reaches part(lease), such as reconnect.LostAfter(lease). The
@@ -35,7 +38,7 @@ func (a sessionAge) until(part func(lease time.Duration) time.Duration) time.Dur
 // noteAttempt notes that a renewal is about to be sent. The members may apply it even if its answer is
 // lost. So if its lease is shorter and would end the session earlier, the client adopts that lease now,
 // without waiting for the answer.
-func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64) {
+func (s *Session) noteAttempt(begun clock.Moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if lease < s.attempted {
@@ -43,7 +46,7 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 	}
 	s.attempted = lease
 
-	if lease < s.lease && reconnect.LostAfter(lease)-begun.age() < reconnect.LostAfter(s.lease)-s.renewedAt.age() {
+	if lease < s.lease && reconnect.LostAfter(lease)-begun.Age() < reconnect.LostAfter(s.lease)-s.renewedAt.Age() {
 		s.setRenewalLocked(begun, lease, leaseRev)
 	}
 }
@@ -51,17 +54,17 @@ func (s *Session) noteAttempt(begun moment, lease time.Duration, leaseRev int64)
 // noteRenewal records a successful renewal that began after m, so that the lease runs from m. It ignores
 // the renewal if a later one is already recorded, or if a later one with a shorter lease was sent, which
 // the members may have applied.
-func (s *Session) noteRenewal(m moment, lease time.Duration, leaseRev int64) {
+func (s *Session) noteRenewal(m clock.Moment, lease time.Duration, leaseRev int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !m.before(s.renewedAt) && !m.before(s.loweredAt) {
+	if !m.Before(s.renewedAt) && !m.Before(s.loweredAt) {
 		s.setRenewalLocked(m, lease, leaseRev)
 	}
 }
 
 // setRenewalLocked makes the session's lease run from m. If the lease has become shorter, it wakes
 // keepRenewing, which may have to renew sooner than planned.
-func (s *Session) setRenewalLocked(m moment, lease time.Duration, leaseRev int64) {
+func (s *Session) setRenewalLocked(m clock.Moment, lease time.Duration, leaseRev int64) {
 	if lease < s.lease {
 		notify(s.replan)
 	}
@@ -84,13 +87,13 @@ func (s *Session) guardAgeLocked() {
 	case SessionEnded:
 		return
 	case SessionAlive:
-		pause = min(pause, reconnect.LostAfter(s.lease)-s.renewedAt.age())
+		pause = min(pause, reconnect.LostAfter(s.lease)-s.renewedAt.Age())
 	}
 	s.guard.Reset(max(pause, time.Millisecond))
 }
 
 // askFunc sends a call to a node and returns the answer.
-type askFunc func(ctx context.Context, cl *call) reply
+type askFunc func(ctx context.Context, cl *conn.Call) conn.Reply
 
 // renew renews the session, and returns when the renewal is applied. It uses a transaction, which is
 // answered at once, whereas a CHECKIN request is answered only after half a lease. The transaction fails
@@ -101,27 +104,27 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	for {
 		// Take the time after readLease, so that of two renewals, the one with the newer lease has the
 		// later start.
-		begun := now()
+		begun := clock.Now()
 		s.noteAttempt(begun, lease, leaseRev)
-		cl := newCall(proto.Request_TXN)
-		cl.msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
-		cl.idempotent = true
-		var r reply
+		cl := conn.NewCall(proto.Request_TXN)
+		cl.Msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
+		cl.Idempotent = true
+		var r conn.Reply
 		if d := s.currentDelay(); d.Duration > 0 && d.leaseRev != leaseRev {
-			r.err = s.storeDelay(ctx, lease, leaseRev)
+			r.Err = s.storeDelay(ctx, lease, leaseRev)
 		}
-		if r.err == nil {
+		if r.Err == nil {
 			r = ask(ctx, cl)
 		}
-		step, _ := FailedStep(r.err)
+		step, _ := FailedStep(r.Err)
 		switch {
-		case r.err == nil:
+		case r.Err == nil:
 			s.noteRenewal(begun, lease, leaseRev)
 			return nil
-		case !errors.Is(r.err, ErrRevMismatch):
-			return r.err
+		case !errors.Is(r.Err, ErrRevMismatch):
+			return r.Err
 		// The session's file is gone. ErrOtherCluster would not prove that.
-		case step != leaseStep && !errors.Is(r.err, ErrOtherCluster):
+		case step != leaseStep && !errors.Is(r.Err, ErrOtherCluster):
 			s.stop(ErrSessionLost)
 			return ErrSessionLost
 		}
@@ -136,7 +139,7 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 // create creates the session. It fails while the cluster is still deleting the files of an ended session
 // with the same name.
 func (s *Session) create(ctx context.Context) (err error) {
-	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.askNodes); err != nil {
+	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.conns.Ask); err != nil {
 		return err
 	}
 	_, err = s.client.Commit(ctx, &Txn{steps: s.checkinSteps(ctl.Ended+"/"+s.name, Missing, s.lease, s.leaseRev)})
@@ -162,24 +165,24 @@ func (s *Session) checkinSteps(required string, rev int64, lease time.Duration, 
 // /ctl/lease. It reads the node's own copy, without a quorum. A stale result is harmless, because the
 // transaction that follows checks the revision.
 func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Duration, rev int64, err error) {
-	r := ask(ctx, localGet(ctl.Lease))
-	lease = proto.Lease(r.value)
-	if r.err != nil || s.own == 0 || lease < ctl.OutageLease {
-		return cmp.Or(s.own, lease), r.rev, r.err
+	r := ask(ctx, conn.LocalGet(ctl.Lease))
+	lease = proto.Lease(r.Value)
+	if r.Err != nil || s.own == 0 || lease < ctl.OutageLease {
+		return cmp.Or(s.own, lease), r.Rev, r.Err
 	}
 
-	planned := ask(ctx, localGet(ctl.Planned))
-	return ctl.OwnLease(s.own, r.rev, planned.rev), r.rev, planned.err
+	planned := ask(ctx, conn.LocalGet(ctl.Planned))
+	return ctl.OwnLease(s.own, r.Rev, planned.Rev), r.Rev, planned.Err
 }
 
 // watchSessionFile ends the session when its file is deleted.
 func (s *Session) watchSessionFile() {
-	for round := 0; sleep(s.ctx, backoff(round, time.Second)); round++ {
+	for round := 0; retry.Sleep(s.ctx, retry.Backoff(round, time.Second)); round++ {
 		begun := time.Now()
 		if s.awaitDeletion() == nil {
 			s.stop(ErrSessionLost)
 		}
-		if time.Since(begun) > stableAfter {
+		if time.Since(begun) > retry.StableAfter {
 			round = 0
 		}
 	}
@@ -193,7 +196,7 @@ func (s *Session) awaitDeletion() error {
 	if err != nil || v.Len() == 0 {
 		return err
 	}
-	note := &watchCursor{glob: ctl.Ended + "/" + s.name, from: v.rev + 1, noMove: true}
+	note := &conn.WatchCursor{Glob: ctl.Ended + "/" + s.name, From: v.rev + 1, NoMove: true}
 	w, err := s.client.newWatch(s.ctx, v.cluster, note)
 	if err != nil {
 		return err
@@ -206,7 +209,7 @@ func (s *Session) awaitDeletion() error {
 // followFiles calls f with the files that match a glob, and again after each change, until ctx
 // ends.
 func (s *Session) followFiles(ctx context.Context, glob string, f func(*View)) {
-	for round := 0; sleep(ctx, backoff(round, time.Second)); round++ {
+	for round := 0; retry.Sleep(ctx, retry.Backoff(round, time.Second)); round++ {
 		for v, err := range s.client.views(ctx, glob, isTooLate) {
 			if err == nil {
 				round = 0

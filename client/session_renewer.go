@@ -7,13 +7,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/reconnect"
-	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/client/internal/retry"
 )
 
 // renewal is an unanswered renewal. It stays on its connection, also when the client moves.
 type renewal struct {
-	conn   *conn
+	conn   *conn.Conn
 	sent   time.Time
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -30,7 +31,7 @@ type renewer struct {
 
 	latency  time.Duration // the round-trip time of the latest successful renewal
 	failures int           // the number of consecutive failed renewals
-	failedOn *conn         // the connection of the latest failed renewal
+	failedOn *conn.Conn    // the connection of the latest failed renewal
 	retryAt  time.Time     // the end of the backoff after the latest failure
 	isLate   bool          // the session has asked the client to look for another node
 }
@@ -43,7 +44,7 @@ func (s *Session) keepRenewing() {
 	defer r.endLateness()
 	timer := time.NewTimer(reconnect.Never)
 	for state := s.State(); state != SessionEnded; state = s.State() {
-		cn, changed, failure := s.client.conns.latestConn()
+		cn, changed, failure := s.client.conns.Latest()
 		s.endIfShutOut(failure)
 		var open []time.Duration
 		for _, o := range r.open {
@@ -82,8 +83,8 @@ func (s *Session) keepRenewing() {
 
 // adjustPause shifts the time of the next renewal slightly, so that the renewals of several sessions
 // reach the node together and wake it only once.
-func (r *renewer) adjustPause(cn *conn, pause, lease time.Duration) time.Duration {
-	if aligned, ok := cn.alignPause(pause); ok && lease >= reconnect.LeastAlignedLease {
+func (r *renewer) adjustPause(cn *conn.Conn, pause, lease time.Duration) time.Duration {
+	if aligned, ok := cn.AlignPause(pause); ok && lease >= reconnect.LeastAlignedLease {
 		return aligned
 	}
 	if r.survivesDoubt() {
@@ -94,12 +95,12 @@ func (r *renewer) adjustPause(cn *conn, pause, lease time.Duration) time.Duratio
 
 // trySending sends a renewal on cn and returns 0. If it cannot send now, it returns the time until the
 // next try, and asks for another node if the renewal is late.
-func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
+func (r *renewer) trySending(cn *conn.Conn, a sessionAge) (pause time.Duration) {
 	conns := r.client.conns
 	pause = reconnect.RetryWithin(a.lease)
 	switch backoff := time.Until(r.retryAt); {
-	case cn.problem() != nil:
-		if conns.noteWaitingCall(); a.until(reconnect.LostAfter) <= 0 {
+	case cn.Problem() != nil:
+		if conns.NoteWaitingCall(); a.until(reconnect.LostAfter) <= 0 {
 			// Do not ask for another node: the client is reconnecting anyway, and the locks are already
 			// lost.
 			return a.lease
@@ -120,14 +121,14 @@ func (r *renewer) trySending(cn *conn, a sessionAge) (pause time.Duration) {
 			late.Within = reconnect.RetryWithin(a.lease)
 		}
 		r.beginLateness()
-		conns.postEvent(cn, late)
+		conns.PostEvent(cn, late)
 	}
 	return pause
 }
 
 // sendRenewal sends a renewal in the background. It prefers an idle sender, because a new goroutine
 // would have to grow its stack.
-func (r *renewer) sendRenewal(cn *conn) {
+func (r *renewer) sendRenewal(cn *conn.Conn) {
 	o := &renewal{conn: cn, sent: time.Now()}
 	o.ctx, o.cancel = context.WithCancel(r.ctx)
 	r.open = append(r.open, o)
@@ -163,70 +164,57 @@ func (r *renewer) noteResult(done *renewal) {
 		}
 		r.open, r.failures, r.retryAt = slices.Delete(r.open, 0, at+1), 0, time.Time{}
 		r.latency = time.Since(done.sent)
-		r.noteCluster(done.conn.cluster)
+		r.noteCluster(done.conn.Cluster)
 		r.endLateness()
 		return
 	}
 
 	r.open = slices.Delete(r.open, at, at+1)
 	r.endIfShutOut(done.err)
-	r.client.conns.cfg.Log.Debug("a session is not renewed", "session", r.name, "err", done.err)
-	if isAny(done.err, ErrReadonly, ErrFull, ErrNoQuorum) || isUnknown(done.err) && !errors.Is(done.err, ErrNotDurable) {
-		r.client.conns.suggestMove(done.conn)
+	r.client.cfg.Log.Debug("a session is not renewed", "session", r.name, "err", done.err)
+	if conn.IsAny(done.err, ErrReadonly, ErrFull, ErrNoQuorum) || conn.IsUnknown(done.err) && !errors.Is(done.err, ErrNotDurable) {
+		r.client.conns.SuggestMove(done.conn)
 	}
 	r.failures++
-	r.failedOn, r.retryAt = done.conn, time.Now().Add(backoff(r.failures, reconnect.RetryWithin(r.age().lease)))
+	r.failedOn, r.retryAt = done.conn, time.Now().Add(retry.Backoff(r.failures, reconnect.RetryWithin(r.age().lease)))
 }
 
 // reportOverdue tells the client's search how much time is left for a renewal that is overdue. If the
 // renewal is not overdue yet, it returns the time until it will be.
-func (r *renewer) reportOverdue(cn *conn, a sessionAge) (pause time.Duration) {
+func (r *renewer) reportOverdue(cn *conn.Conn, a sessionAge) (pause time.Duration) {
 	overdue, pause := reconnect.CheckOverdue(a.Duration, a.lease, r.latency, r.survivesDoubt())
 	if overdue.Left > 0 {
 		r.beginLateness()
-		r.client.conns.postEvent(cn, overdue)
+		r.client.conns.PostEvent(cn, overdue)
 	}
 	return pause
 }
 
-// beginLateness adds the session to connManager.lateSessions, the number of sessions that want another
-// node because their renewal is late. It adds each session only once.
+// beginLateness counts the session among those that want another node because their renewal is late.
+// It counts each session only once.
 func (r *renewer) beginLateness() {
 	if !r.isLate {
 		r.isLate = true
-		r.client.conns.lateSessions.Add(1)
+		r.client.conns.AddLateSession()
 	}
 }
 
 // endLateness withdraws the request for another node, unless another session needs one.
 func (r *renewer) endLateness() {
-	if conns := r.client.conns; r.isLate && conns.lateSessions.Add(-1) == 0 {
-		conns.postEvent(conns.current.Load(), reconnect.RenewalDone{})
+	if r.isLate {
+		r.client.conns.RemoveLateSession()
 	}
 	r.isLate = false
 }
 
 // renewOn renews the session over the connection c.
-func (s *Session) renewOn(ctx context.Context, c *conn) error {
-	return s.renew(ctx, func(ctx context.Context, cl *call) reply { return s.askRenewal(ctx, c, cl) })
+func (s *Session) renewOn(ctx context.Context, c *conn.Conn) error {
+	return s.renew(ctx, func(ctx context.Context, cl *conn.Call) conn.Reply { return s.askRenewal(ctx, c, cl) })
 }
 
 // askRenewal sends one of a renewal's requests. Like any call, a late request also goes to another node,
 // unless the session would lose nothing by being in doubt (see survivesDoubt). Many idle clients must
 // not all dial just because their cluster is slow.
-func (s *Session) askRenewal(ctx context.Context, c *conn, cl *call) reply {
-	if err := cl.checkCluster(c.cluster, c.cluster); err != nil {
-		return reply{err: err}
-	}
-	cl.stays = cl.verb == proto.Request_TXN
-	c.queueDueProgress()
-	cl.hedges = !s.survivesDoubt()
-	r, _ := s.client.conns.askNode(ctx, c, cl.askForStamp())
-	if r.err != nil {
-		c.frames.Flush() // the progress query may still be queued if the request was not sent
-	} else if cl.stays {
-		c.renewed.Store(true)
-		c.cutOff.Store(false)
-	}
-	return r
+func (s *Session) askRenewal(ctx context.Context, c *conn.Conn, cl *conn.Call) conn.Reply {
+	return s.client.conns.AskRenewal(ctx, c, cl, !s.survivesDoubt())
 }

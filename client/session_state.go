@@ -64,7 +64,7 @@ func (s *Session) checkAge() { s.latestState() }
 // updateStateLocked derives the state from the age of the last successful renewal. If that renewal is
 // too old, it ends all locks of the session.
 func (s *Session) updateStateLocked() SessionState {
-	overdue := s.renewedAt.age() >= reconnect.LostAfter(s.lease)
+	overdue := s.renewedAt.Age() >= reconnect.LostAfter(s.lease)
 	if overdue && !s.persistent {
 		s.stop(ErrSessionLost)
 	}
@@ -122,8 +122,16 @@ func (s *Session) survivesDoubt() bool {
 // endIfShutOut ends a session in doubt if an error means that the client cannot find out about it:
 // the cluster refuses the client, or a pinned client has lost its only connection.
 func (s *Session) endIfShutOut(err error) {
-	isShutOut := errors.Is(err, ErrPermission) || s.client.conns.cfg.Pinned && errors.Is(err, ErrLost)
+	isShutOut := errors.Is(err, ErrPermission) || s.client.cfg.Pinned && errors.Is(err, ErrLost)
 	if isShutOut && s.State() == SessionInDoubt {
 		s.stop(ErrSessionLost)
+	}
+}
+
+// notify puts a token into a channel of capacity 1, unless it has one.
+func notify(ready chan<- struct{}) {
+	select {
+	case ready <- struct{}{}:
+	default:
 	}
 }

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/clock"
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
@@ -217,7 +218,7 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 		its, others := nodeOf(t, c, nodes)
 		n.stall(its.Started.Addr)
 		awaitRenewals(t, others[0], s, 4)
-		assert.NotEqual(t, its.ID, c.conns.current.Load().id)
+		assert.NotEqual(t, its.ID, c.conns.Current().Inspect().NodeID)
 
 		n.resume(its.Started.Addr)
 		its.Kill(t)
@@ -296,14 +297,14 @@ func TestShorterLeaseCountsWithoutAnswer(t *testing.T) {
 	for text, want := range map[string]time.Duration{"1s": time.Second, "1m": 6 * time.Second} {
 		s := bareSession(t, nil, 6*time.Second)
 		txns := 0
-		err := s.renew(t.Context(), func(_ context.Context, cl *call) reply {
-			if cl.verb == proto.Request_GET {
-				return reply{value: []byte(text), rev: 2}
+		err := s.renew(t.Context(), func(_ context.Context, cl *conn.Call) conn.Reply {
+			if cl.Verb == proto.Request_GET {
+				return conn.Reply{Value: []byte(text), Rev: 2}
 			}
 			if txns++; txns == 1 {
-				return reply{err: &Error{Code: proto.Response_REV_MISMATCH, Detail: "step 2"}}
+				return conn.Reply{Err: &Error{Code: proto.Response_REV_MISMATCH, Detail: "step 2"}}
 			}
-			return reply{err: ErrLost, sent: true}
+			return conn.Reply{Err: ErrLost}
 		})
 		assert.T(t, errors.Is(err, ErrLost), err)
 		assert.Equal(t, 2, txns)
@@ -317,15 +318,15 @@ func TestLateAnswerKeepsShorterLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := bareSession(t, nil, 10*time.Minute)
 		time.Sleep(4 * time.Minute)
-		first := now()
+		first := clock.Now()
 		s.noteAttempt(first, 10*time.Minute, 1)
 
 		time.Sleep(2 * time.Minute)
-		s.noteAttempt(now(), 4*time.Minute, 2) // its answer is lost
+		s.noteAttempt(clock.Now(), 4*time.Minute, 2) // its answer is lost
 		s.noteRenewal(first, 10*time.Minute, 1)
 		assert.T(t, s.age().until(lostAfter) <= lostAfter(4*time.Minute), s.age())
 
-		s.noteRenewal(now(), 4*time.Minute, 2)
+		s.noteRenewal(clock.Now(), 4*time.Minute, 2)
 		assert.Equal(t, 4*time.Minute, s.age().lease)
 	})
 }
@@ -340,7 +341,7 @@ func TestShorterLeaseEndsSessionInTime(t *testing.T) {
 		n.stall(nodes[0].Started.Addr)
 
 		begun := time.Now()
-		s.noteAttempt(now(), 200*time.Millisecond, 0)
+		s.noteAttempt(clock.Now(), 200*time.Millisecond, 0)
 		<-s.Done()
 		assert.T(t, time.Since(begun) < 900*time.Millisecond, time.Since(begun))
 		assert.Equal(t, ErrSessionLost, s.Err())
@@ -352,15 +353,15 @@ func TestShorterLeaseEndsSessionInTime(t *testing.T) {
 func TestNewerLeaseCounts(t *testing.T) {
 	s := bareSession(t, nil, 6*time.Second)
 	txns := 0
-	err := s.renew(t.Context(), func(_ context.Context, cl *call) reply {
-		if cl.verb == proto.Request_GET {
-			s.noteRenewal(now(), 6*time.Second, 1) // applied before the lease was changed
-			return reply{value: []byte("9s"), rev: 2}
+	err := s.renew(t.Context(), func(_ context.Context, cl *conn.Call) conn.Reply {
+		if cl.Verb == proto.Request_GET {
+			s.noteRenewal(clock.Now(), 6*time.Second, 1) // applied before the lease was changed
+			return conn.Reply{Value: []byte("9s"), Rev: 2}
 		}
 		if txns++; txns == 1 {
-			return reply{err: &Error{Code: proto.Response_REV_MISMATCH, Detail: "step 2"}}
+			return conn.Reply{Err: &Error{Code: proto.Response_REV_MISMATCH, Detail: "step 2"}}
 		}
-		return reply{}
+		return conn.Reply{}
 	})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 9*time.Second, s.age().lease)
@@ -416,7 +417,7 @@ func TestGuardNeedsNoRenewer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, begun := bareSession(t, nil, time.Hour), time.Now()
 			s.guardAge()
-			s.noteAttempt(now(), lease, 2)
+			s.noteAttempt(clock.Now(), lease, 2)
 			<-s.Done()
 			assert.Equal(t, lostAfter(lease), time.Since(begun))
 		})
@@ -425,7 +426,7 @@ func TestGuardNeedsNoRenewer(t *testing.T) {
 
 // bareSession returns a session that only the test renews.
 func bareSession(t *testing.T, c *Client, lease time.Duration) *Session {
-	s := &Session{client: c, name: "s", renewedAt: now(), lease: lease, leaseRev: 1}
+	s := &Session{client: c, name: "s", renewedAt: clock.Now(), lease: lease, leaseRev: 1}
 	s.ctx, s.stop = context.WithCancelCause(t.Context())
 	s.guard = time.AfterFunc(time.Hour, s.guardAge)
 	return s

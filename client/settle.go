@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/proto"
 )
 
@@ -82,7 +84,7 @@ type uncertainWrite struct {
 // first write may still be under way, so the answer to the second one is final only if it is true in
 // whichever order the two arrive.
 func (c *Client) settle(ctx context.Context, d *uncertainWrite, again func() (int64, error)) (int64, error) {
-	from := c.conns.currentCluster()
+	from := c.conns.Cluster()
 	rev, err := c.settleWrite(ctx, d, again)
 	if err == nil && c.durable {
 		return c.awaitFoundSaved(ctx, d, from, rev)
@@ -96,19 +98,19 @@ var errDropped = errors.New("an outage has dropped the write before it was on di
 // awaitFoundSaved waits until a write that Settle has found at revision rev is on disk. It does so with
 // a durable NOP. But that also succeeds in a cluster whose recovery has dropped the write. So if the
 // cluster is no longer the one in the parameter from, the write has to be found again.
-func (c *Client) awaitFoundSaved(ctx context.Context, d *uncertainWrite, from *cluster, rev int64) (int64, error) {
+func (c *Client) awaitFoundSaved(ctx context.Context, d *uncertainWrite, from *conn.Cluster, rev int64) (int64, error) {
 	for {
 		err := c.Nop(ctx)
-		now := c.conns.currentCluster()
-		if err != nil && !isUnknown(err) {
-			err = unknownOutcome(err) // a refusal of the NOP does not mean that nothing was written
+		now := c.conns.Cluster()
+		if err != nil && !conn.IsUnknown(err) {
+			err = conn.UnknownOutcome(err) // a refusal of the NOP does not mean that nothing was written
 		}
 		if err != nil || now == from {
 			return rev, err
 		}
 		from = now
 		if rev, err = c.findWritten(ctx, d, errDropped); err == errDropped {
-			err = unknownOutcome(err)
+			err = conn.UnknownOutcome(err)
 		}
 		if err != nil {
 			return 0, err
@@ -124,19 +126,17 @@ func (c *Client) settleWrite(ctx context.Context, d *uncertainWrite, again func(
 	for round := 1; ; round++ {
 		newRev, err := again()
 		switch {
-		case err == nil, isAny(err, ErrBadPath, ErrValueTooLarge):
+		case err == nil, conn.IsAny(err, ErrBadPath, ErrValueTooLarge):
 			return newRev, err
 		case errors.Is(err, ErrRevMismatch):
 			return c.findWritten(ctx, d, err)
-		case !isUnknown(err):
-			return 0, unknownOutcome(err)
-		case !sleep(ctx, backoff(round, retryPause)):
+		case !conn.IsUnknown(err):
+			return 0, conn.UnknownOutcome(err)
+		case !retry.Sleep(ctx, retry.Backoff(round, retry.MaxPause)):
 			return 0, err
 		}
 	}
 }
-
-func unknownOutcome(err error) error { return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err) }
 
 // findWritten searches for the change that the write made. If there is none and never will be, it
 // returns refused, the error of the latest attempt.
@@ -144,15 +144,15 @@ func (c *Client) findWritten(ctx context.Context, d *uncertainWrite, refused err
 	found, now, err := c.Get(ctx, d.path)
 	switch {
 	case err != nil:
-		return 0, unknownOutcome(err)
+		return 0, conn.UnknownOutcome(err)
 	case now > d.rev && bytes.Equal(found, d.value):
 		return now, nil
 	case now != Missing && now <= d.rev && d.neverApplies(refused):
 		return 0, refused
 	case now != Missing && now <= d.rev:
-		return 0, unknownOutcome(refused) // another step failed, which may succeed later
+		return 0, conn.UnknownOutcome(refused) // another step failed, which may succeed later
 	case now == Missing && !c.existedAt(ctx, d.path, d.rev):
-		return 0, unknownOutcome(fmt.Errorf("%s does not exist: it was never created, or it was deleted", d.path))
+		return 0, conn.UnknownOutcome(fmt.Errorf("%s does not exist: it was never created, or it was deleted", d.path))
 	}
 	return c.findInHistory(ctx, d, now, refused)
 }
@@ -175,13 +175,13 @@ func (d *uncertainWrite) isGuarded() bool {
 // of that change. now is the file's latest revision. If it gets there without a match, it returns the
 // error refused.
 func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64, refused error) (int64, error) {
-	w, err := c.newWatch(ctx, c.conns.currentCluster(), &watchCursor{
-		glob:   d.path,
-		from:   d.rev + 1,
-		noMove: d.rev == Missing,
+	w, err := c.newWatch(ctx, c.conns.Cluster(), &conn.WatchCursor{
+		Glob:   d.path,
+		From:   d.rev + 1,
+		NoMove: d.rev == Missing,
 	})
 	if err != nil {
-		return 0, unknownOutcome(err)
+		return 0, conn.UnknownOutcome(err)
 	}
 	defer w.Close()
 
@@ -189,13 +189,13 @@ func (c *Client) findInHistory(ctx context.Context, d *uncertainWrite, now int64
 		ev, err := w.Next()
 		switch {
 		case err != nil:
-			return 0, unknownOutcome(err)
+			return 0, conn.UnknownOutcome(err)
 		case !ev.Del && bytes.Equal(ev.Value, d.value):
 			return ev.Rev, nil
 		case now == Missing && ev.Del && d.isGuarded():
 			return 0, refused
 		case now == Missing && ev.Del:
-			return 0, unknownOutcome(fmt.Errorf("%s was deleted", d.path))
+			return 0, conn.UnknownOutcome(fmt.Errorf("%s was deleted", d.path))
 		case now != Missing && ev.Rev >= now:
 			return 0, refused
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
@@ -45,7 +45,7 @@ func TestSettle(t *testing.T) {
 
 	assert.Equal(t, nil, c.Del(shortContext(t), "/f", Clobber))
 	_, err = settle(created, "not ours") // it does not bring the file back
-	assert.T(t, errors.Is(err, ErrRevMismatch) && !isUnknown(err), err)
+	assert.T(t, errors.Is(err, ErrRevMismatch) && !conn.IsUnknown(err), err)
 	last, err := settle(Missing, "b")
 	assert.Equal(t, nil, err)
 	rev, err = settle(created, "ours") // before the deletion
@@ -186,7 +186,7 @@ func TestSettleWithEndedContext(t *testing.T) {
 func TestSettleWithoutConnection(t *testing.T) {
 	c, p := pipeClient(t)
 	p.nc.Close()
-	poll.Until(t, "the connection is lost", func() bool { return c.conns.current.Load().endReason() != nil })
+	poll.Until(t, "the connection is lost", func() bool { return c.conns.Current().Inspect().EndReason != nil })
 	_, err := c.Settle(shortContext(t), "/f", 7, []byte("x"))
 	assert.T(t, errors.Is(err, ErrOutcomeUnknown), err)
 }

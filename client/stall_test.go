@@ -69,7 +69,7 @@ func TestStallUnderFire(t *testing.T) {
 		f.goesOn(200)
 		its, _ := nodeOf(t, c, nodes)
 		net.stall(its.Started.Addr)
-		poll.Until(t, "the client went elsewhere", func() bool { return c.conns.current.Load().id != its.ID })
+		poll.Until(t, "the client went elsewhere", func() bool { return c.conns.Current().Inspect().NodeID != its.ID })
 		f.goesOn(200)
 		net.resume(its.Started.Addr)
 	}

@@ -63,7 +63,7 @@ func TestSlowWalkIsBounded(t *testing.T) {
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
 		w.do("a:1", serveHistory(1, 5, longList(), -1))
-		s, err := c.newStream(t.Context(), c.conns.currentCluster(), &listCursor{
+		s, err := c.conns.NewStream(t.Context(), c.conns.Cluster(), &listCursor{
 			verb: proto.Request_WALK,
 			path: "/**",
 			opts: []ReadOption{At(5)},
@@ -75,10 +75,10 @@ func TestSlowWalkIsBounded(t *testing.T) {
 				synctest.Wait()
 				isStreamFull(s) // panics if it has no bound
 			}
-			_, err := s.next()
+			_, err := s.Next()
 			assert.Equal(t, nil, err)
 		}
-		s.close()
+		s.Close()
 		c.Close()
 	})
 }
@@ -124,7 +124,7 @@ func TestSlowWalkAtSilentNode(t *testing.T) {
 		w := newWorld(t, "a:1", "b:1")
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", serveHistory(1, 5, files, stall))
 		w.do("b:1", serveHistory(1, 5, files, -1))
 		begun := time.Now()
@@ -182,22 +182,5 @@ func TestSlowWalkOfClosedClient(t *testing.T) {
 			}
 		})
 		assert.T(t, errors.Is(err, ErrClosed), err)
-	})
-}
-
-// A node that another one took the place of has another history.
-func TestBesideOtherNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "a:1")
-		c := w.client(w.config(), "a:1")
-		synctest.Wait()
-		cn := c.conns.current.Load()
-		own := c.conns.dialDedicated(t.Context(), cn)
-		assert.T(t, own != nil)
-		own.close(ErrClosed)
-		w.do("a:1", func(a *fakeMember) { a.id = "another" })
-		assert.T(t, c.conns.dialDedicated(t.Context(), cn) == nil)
-		c.Close()
-		assert.T(t, c.conns.dialDedicated(t.Context(), cn) == nil)
 	})
 }

@@ -14,7 +14,8 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
-
+	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
 
@@ -225,43 +226,13 @@ func TestReaderWithoutProcessor(t *testing.T) {
 	assert.T(t, requests < 25, requests) // it was some 100
 }
 
-// A reader that keeps up, but never has the queue empty, does not make it grow.
-func TestQueueNeverEmpty(t *testing.T) {
-	c, p := pipeClient(t)
-	go func() {
-		for p.recv() != nil {
-		}
-	}()
-
-	for _, held := range []int64{1, maxQueue / 2, maxQueue - 1} {
-		w, err := c.Watch(shortContext(t), "/a*", 1)
-		assert.Equal(t, nil, err)
-		s := w.stream
-		for rev := int64(1); rev <= 20*maxQueue; rev++ {
-			s.latest.takeReply(reply{tag: s.latest.tag, flags: 5, rev: rev})
-			if rev > held {
-				ev, err := w.Next()
-				assert.Equal(t, nil, err)
-				assert.Equal(t, rev-held, ev.Rev)
-			}
-		}
-		assert.T(t, cap(s.queue) <= 4*maxQueue, cap(s.queue))
-		w.Close()
-	}
-}
-
 // isStreamFull reports whether no request is open.
-func isStreamFull(s *stream) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := len(s.queue) - s.head
-	for n > 1 && s.queue[s.head+n-2].has(proto.Response_MORE) {
-		n-- // the last revision counts as one answer
-	}
-	if n > maxQueue || s.bytes > maxQueueBytes+proto.MaxValue {
+func isStreamFull(s *conn.Stream) bool {
+	state := s.Inspect()
+	if state.Answers > maxQueue || state.ValueBytes > maxQueueBytes+proto.MaxValue {
 		panic("the queue has no bound")
 	}
-	return s.state != streamOpen
+	return !state.IsOpen
 }
 
 func TestWalkLosesNothing(t *testing.T) {
@@ -364,54 +335,18 @@ func TestWatchFromNow(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrTooLate), err)
 }
 
-// WatchPrevious tells how far a quiet watch has come, after the changes up to there, and never the
-// same revision twice.
-func TestWatchProgress(t *testing.T) {
-	c, p := pipeClient(t)
-	go func() {
-		for p.recv() != nil {
+// WatchPrevious returns the progress of a quiet watch as an event without a path.
+func TestWatchPreviousReturnsProgress(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		c := dialClient(t, Config{}, startNode(t, steadyConfig()).Started.Addr)
+		w, err := c.WatchPrevious(t.Context(), "/a*", 0)
+		assert.Equal(t, nil, err)
+		defer w.Close()
+		for rev, ev := setFile(t, c, "/b", "x"), (Event{}); ev.Rev < rev; {
+			ev, err = w.Next()
+			assert.Equal(t, []any{Event{Rev: ev.Rev}, nil}, []any{ev, err})
 		}
-	}()
-
-	w, err := c.WatchPrevious(shortContext(t), "/a*", 5)
-	assert.Equal(t, nil, err)
-	sub := w.stream.latest
-	sub.takeReply(reply{flags: 5, rev: 6, path: "/a"})
-	sub.skipTo(7) // the change is still queued
-	ev, err := w.Next()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "/a", ev.Path)
-	sub.skipTo(7)
-	sub.skipTo(9)
-	ev, err = w.Next()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, Event{Rev: 9}, ev)
-	assert.T(t, !w.Pending())
-}
-
-// Late answers to a replaced request are ignored, because the new request returns the same changes.
-func TestReplacedRequestIsIgnored(t *testing.T) {
-	c, p := pipeClient(t)
-	go func() {
-		for p.recv() != nil {
-		}
-	}()
-
-	w, err := c.Watch(shortContext(t), "/a*", 5)
-	assert.Equal(t, nil, err)
-	s := w.stream
-	old := s.latest
-	assert.Equal(t, nil, s.sendOn(c.conns.current.Load()))
-	old.takeReply(reply{flags: 5, rev: 5, path: "/old"})
-	old.takeReply(reply{err: ErrLost})
-	s.latest.takeReply(reply{flags: 5, rev: 5, path: "/new"})
-	s.latest.takeReply(reply{flags: 5, rev: 5, path: "/again"})
-	s.latest.takeReply(reply{err: ErrTooLate})
-	ev, err := w.Next()
-	assert.Equal(t, nil, err)
-	assert.Equal(t, "/new", ev.Path)
-	_, err = w.Next()
-	assert.T(t, errors.Is(err, ErrTooLate), err)
+	})
 }
 
 // A loop over a watch can break off, and another one continues.
@@ -469,23 +404,6 @@ func TestWatchTakesWholeRevision(t *testing.T) {
 			assert.Equal(t, want.Path, ev.Path)
 		}
 		assert.Equal(t, 1, len(asked))
-		assert.Equal(t, 0, cap(w.stream.queue)+w.stream.memory)
+		assert.Equal(t, 0, w.stream.Inspect().Memory)
 	})
-}
-
-// The memory for one revision has a limit, too.
-func TestRevisionIsBounded(t *testing.T) {
-	c, p := pipeClient(t)
-	go func() {
-		for p.recv() != nil {
-		}
-	}()
-	w, err := c.WatchPrevious(shortContext(t), "/**", 1)
-	assert.Equal(t, nil, err)
-	s, deleted := w.stream, &File{Value: make([]byte, 1<<20)}
-	for i := range maxRevisionBytes >> 20 {
-		assert.T(t, !isStreamFull(s), i)
-		s.latest.takeReply(reply{tag: s.latest.tag, flags: 1 | 8 | 16, rev: 1, path: fmt.Sprint(i), previous: deleted})
-	}
-	assert.T(t, isStreamFull(s))
 }

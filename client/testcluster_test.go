@@ -82,17 +82,13 @@ func startCluster(t *testing.T, n int, cfg doozerd.Config) []*testNode {
 // waitForNodes waits until a client has found that many nodes.
 func waitForNodes(t testing.TB, c *Client, n int) {
 	t.Helper()
-	poll.Until(t, fmt.Sprintf("the client knows %d nodes", n), func() bool {
-		c.conns.nodes.mu.Lock()
-		defer c.conns.nodes.mu.Unlock()
-		return len(c.conns.nodes.found) == n
-	})
+	poll.Until(t, fmt.Sprintf("the client knows %d nodes", n), func() bool { return c.conns.CountNodes() == n })
 }
 
 // nodeOf is the node that a client is connected to, and the others.
 func nodeOf(t testing.TB, c *Client, nodes []*testNode) (its *testNode, others []*testNode) {
 	t.Helper()
-	id := c.conns.current.Load().id
+	id := c.conns.Current().Inspect().NodeID
 	for _, r := range nodes {
 		if r.ID == id {
 			its = r
@@ -114,10 +110,10 @@ func noneLeft(t testing.TB) {
 		buf := make([]byte, 1<<20)
 		stacks := string(buf[:runtime.Stack(buf, true)])
 		for _, kind := range []string{
-			"Client", "connManager", "conn", "dialer", "race", "stream", "Watch", "Mirror", "Session", "Registration",
-			"Lock", "queueEntry",
+			".(*Client)", ".(*Watch)", ".(*Mirror)", ".(*Session)", ".(*Registration)", ".(*Lock)", ".(*queueEntry)",
+			"/internal/conn.",
 		} {
-			if strings.Contains(stacks, "doozer/client.(*"+kind+")") {
+			if strings.Contains(stacks, "doozer/client"+kind) {
 				return fmt.Errorf("some are left:\n%s", stacks)
 			}
 		}

@@ -32,3 +32,13 @@ const (
 
 func renewAfter(lease time.Duration) time.Duration { return lease / 3 }
 func lostAfter(lease time.Duration) time.Duration  { return lease * 4 / 5 }
+
+// Further values of package conn that tests depend on, written out for the same reason.
+const (
+	maxQueue      = 1024
+	maxQueueBytes = 1 << 20
+	maxWaiting    = 1 << 20
+	minUserSecret = 20
+	findPeriod    = 30 * time.Second
+	addrGlob      = "/ctl/node/*/addr"
+)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
@@ -107,22 +108,22 @@ func (t *Txn) addStep(kind proto.Step_Kind, path string, rev int64, value []byte
 // for the whole transaction: see [Client.SettleCommit].
 func (c *Client) Commit(ctx context.Context, t *Txn) (rev int64, err error) {
 	r, err := c.commitCall(ctx, t, false)
-	return r.rev, err
+	return r.Rev, err
 }
 
 // CommitAndCount is Commit, and also returns how many files outside /ctl the transaction has deleted. The
 // number is 0 if the transaction was repeated after its revision had left the history.
 func (c *Client) CommitAndCount(ctx context.Context, t *Txn) (rev int64, deleted int, err error) {
 	r, err := c.commitCall(ctx, t, true)
-	return r.rev, int(r.len), err
+	return r.Rev, int(r.Len), err
 }
 
 // commitCall is commitSteps, with the path of the failed step in its error.
-func (c *Client) commitCall(ctx context.Context, t *Txn, counts bool) (reply, error) {
+func (c *Client) commitCall(ctx context.Context, t *Txn, counts bool) (conn.Reply, error) {
 	r, err := c.commitSteps(ctx, t, counts)
 	if i, ok := FailedStep(err); ok && i < len(t.steps) {
 		path := t.steps[i].GetPath()
-		err = explainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)
+		err = conn.ExplainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)
 	}
 	return r, err
 }

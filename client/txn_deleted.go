@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -68,7 +69,7 @@ func roomForGuards(steps []*proto.Step, guarded []int) int {
 
 // commitSteps commits t with the guards that it needs. An error names a step of t. With counts, the
 // reply has the number of deleted files.
-func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (reply, error) {
+func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (conn.Reply, error) {
 	guarded := stepsToGuard(t.steps)
 	r, failed, err := c.sendGuarded(ctx, t, guarded, counts)
 	if failed < 0 {
@@ -77,7 +78,7 @@ func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (reply, e
 	now, ok := FailedAt(err)
 	if !ok {
 		if now, err = c.Rev(ctx); err != nil {
-			return reply{}, callError(proto.Request_TXN, "", err)
+			return conn.Reply{}, conn.CallError(proto.Request_TXN, "", err)
 		}
 	}
 
@@ -87,10 +88,10 @@ func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (reply, e
 		isMissing, detail, err := c.wasAlwaysMissing(ctx, t.steps[i].GetPath(), min(t.steps[i].GetRev(), now))
 		switch {
 		case err != nil:
-			return reply{}, callError(proto.Request_TXN, "", err)
+			return conn.Reply{}, conn.CallError(proto.Request_TXN, "", err)
 		case isMissing:
 		case i == failed:
-			return reply{}, stepError(i, &Error{Code: ErrRevMismatch.Code, at: now}, detail)
+			return conn.Reply{}, stepError(i, &Error{Code: ErrRevMismatch.Code, at: now}, detail)
 		default:
 			kept = append(kept, i)
 		}
@@ -103,22 +104,22 @@ func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (reply, e
 // checked just before it. failed is the step whose guard has found no file, or -1.
 func (c *Client) sendGuarded(
 	ctx context.Context, t *Txn, guarded []int, counts bool,
-) (r reply, failed int, err error) {
-	send := func(own []*proto.Step, guards []int) (reply, int, error) {
+) (r conn.Reply, failed int, err error) {
+	send := func(own []*proto.Step, guards []int) (conn.Reply, int, error) {
 		all := Txn{steps: slices.Clip(own)}
 		for _, i := range guards {
 			all.Check(t.steps[i].GetPath(), Clobber)
 		}
 		cl := c.pooledCall(proto.Request_TXN)
-		cl.msg.Steps, cl.msg.CommandTag = all.steps, t.tag
+		cl.Msg.Steps, cl.Msg.CommandTag = all.steps, t.tag
 		if counts {
-			cl.msg.Full = &isTrue
+			cl.Msg.Full = &isTrue
 		}
-		cl.idempotent = len(own) == 0 && len(guards) > 0 // checks alone change nothing
+		cl.Idempotent = len(own) == 0 && len(guards) > 0 // checks alone change nothing
 		r, err := c.do(ctx, cl)
 
 		step, ok := FailedStep(err)
-		if step -= len(own); !ok || step < 0 || step >= len(guards) || isUnknown(err) {
+		if step -= len(own); !ok || step < 0 || step >= len(guards) || conn.IsUnknown(err) {
 			return r, -1, err
 		}
 		refused, _ := errors.AsType[*Error](err)
@@ -135,7 +136,7 @@ func (c *Client) sendGuarded(
 	}
 	if room < len(guarded) {
 		if _, failed, err := send(nil, guarded[room:]); err != nil {
-			return reply{}, failed, err
+			return conn.Reply{}, failed, err
 		}
 	}
 	return send(t.steps, guarded[:room])
@@ -145,7 +146,7 @@ func (c *Client) sendGuarded(
 func stepError(i int, refused *Error, detail string) error {
 	e := *refused
 	e.Detail = strings.TrimSuffix(fmt.Sprintf("%s%d: %s", proto.DetailStep, i+1, detail), ": ")
-	return callError(proto.Request_TXN, "", &e)
+	return conn.CallError(proto.Request_TXN, "", &e)
 }
 
 // wasAlwaysMissing reports whether the history proves that path has had no file from the revision rev
@@ -183,17 +184,17 @@ func (c *Client) commitAs(
 ) (rev int64, failed int, err error) {
 	r, err := c.commitSteps(ctx, t, false)
 	if err == nil {
-		if verb == proto.Request_SET { // as askNodes does for a SET
-			c.conns.currentCluster().noteFile(path, r.rev)
+		if verb == proto.Request_SET { // as conn.Manager.Ask does for a SET
+			c.conns.Cluster().NoteFile(path, r.Rev)
 		}
-		return r.rev, -1, nil
+		return r.Rev, -1, nil
 	}
 	failed, ok := FailedStep(err)
-	if !ok || isUnknown(err) {
-		return 0, -1, callError(verb, path, errors.Unwrap(err))
+	if !ok || conn.IsUnknown(err) {
+		return 0, -1, conn.CallError(verb, path, errors.Unwrap(err))
 	}
 	refused, _ := errors.AsType[*Error](err)
 	plain := *refused
 	_, plain.Detail = proto.CutStep(refused.Detail)
-	return 0, failed, callError(verb, path, &plain)
+	return 0, failed, conn.CallError(verb, path, &plain)
 }

@@ -8,24 +8,55 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
 
+// isTrue is the value of all flags in requests, so that they cost no allocation. It never changes.
+var isTrue = true
+
+// pooledCall returns a call for verb, to be passed to do. The writes of a durable client are durable.
+func (c *Client) pooledCall(verb proto.Request_Verb) *conn.Call {
+	cl := c.conns.PooledCall(verb)
+	if c.durable && cl.IsWrite() && verb != proto.Request_CHECKIN {
+		cl.Msg.Durable = &isTrue
+	}
+	return cl
+}
+
+// do makes a call, with the reason that ctx has for a write. The caller must not use cl afterwards.
+func (c *Client) do(ctx context.Context, cl *conn.Call) (conn.Reply, error) {
+	why := reasonIn(ctx, &cl.Request)
+	if why == nil {
+		return c.conns.Do(ctx, cl)
+	}
+	if why.err != nil {
+		return conn.Reply{}, conn.CallError(cl.Verb, cl.Path, why.err)
+	}
+
+	cl.Msg.Reason = why.text
+	r, err := c.conns.Do(ctx, cl)
+	if err == nil && !r.Has(proto.Response_REASON_KEPT) {
+		why.isDropped.Store(true)
+	}
+	return r, err
+}
+
 // readCall returns a call that reads a file or directory.
-func (c *Client) readCall(verb proto.Request_Verb, path string, opts []ReadOption) *call {
+func (c *Client) readCall(verb proto.Request_Verb, path string, opts []ReadOption) *conn.Call {
 	cl := c.pooledCall(verb)
-	cl.setPath(path)
-	cl.setRead(opts)
+	cl.SetPath(path)
+	setRead(&cl.Request, opts)
 	return cl
 }
 
 // callAt returns a call with a path, a revision and, for some verbs, a value.
-func (c *Client) callAt(verb proto.Request_Verb, path string, rev int64, value []byte) *call {
+func (c *Client) callAt(verb proto.Request_Verb, path string, rev int64, value []byte) *conn.Call {
 	cl := c.pooledCall(verb)
-	cl.setPath(path)
-	cl.setRev(rev)
-	cl.msg.Value = value
+	cl.SetPath(path)
+	cl.SetRev(rev)
+	cl.Msg.Value = value
 	return cl
 }
 
@@ -33,7 +64,7 @@ func (c *Client) callAt(verb proto.Request_Verb, path string, rev int64, value [
 // the error nil. For a directory, the error is [ErrIsDir].
 func (c *Client) Get(ctx context.Context, path string, opts ...ReadOption) (value []byte, rev int64, err error) {
 	r, err := c.do(ctx, c.readCall(proto.Request_GET, path, opts))
-	return r.value, r.rev, err
+	return r.Value, r.Rev, err
 }
 
 // GetFile is like [Client.Get], but also returns the file's metadata, and a [State] with the revision at
@@ -43,31 +74,31 @@ func (c *Client) GetFile(ctx context.Context, path string, opts ...ReadOption) (
 }
 
 // fileCall returns a call that reads a file with its metadata.
-func (c *Client) fileCall(path string, noValue bool, opts []ReadOption) *call {
+func (c *Client) fileCall(path string, noValue bool, opts []ReadOption) *conn.Call {
 	cl := c.readCall(proto.Request_GET, path, opts)
-	cl.msg.Full = &isTrue
+	cl.Msg.Full = &isTrue
 	if noValue {
-		cl.msg.NoValue = &isTrue
+		cl.Msg.NoValue = &isTrue
 	}
 	return cl
 }
 
 // awaitFile makes or finishes a fileCall.
-func (c *Client) awaitFile(ctx context.Context, cl *call) (f File, is State, err error) {
-	path := cl.path
+func (c *Client) awaitFile(ctx context.Context, cl *conn.Call) (f File, is State, err error) {
+	path := cl.Path
 	r, err := c.do(ctx, cl)
 	if err != nil {
 		return File{}, State{}, err
 	}
-	r.path = path
-	return newFile(&r), State{r.at, r.changed}, nil
+	r.Path = path
+	return newFile(&r), State{r.At, r.Changed}, nil
 }
 
 // Stat returns the length of a file in bytes and its revision, or the number of entries of a
 // directory and [Dir]. If there is neither, it returns 0 and [Missing].
 func (c *Client) Stat(ctx context.Context, path string, opts ...ReadOption) (length int, rev int64, err error) {
 	r, err := c.do(ctx, c.readCall(proto.Request_STAT, path, opts))
-	return int(r.len), r.rev, err
+	return int(r.Len), r.Rev, err
 }
 
 // TimeLeft returns for how long a file stays at least if no client writes it, and its whole TTL: see
@@ -78,9 +109,9 @@ func (c *Client) TimeLeft(
 	opts ...ReadOption,
 ) (left, lifetime time.Duration, err error) {
 	cl := c.readCall(proto.Request_STAT, path, opts)
-	cl.msg.Full = &isTrue
+	cl.Msg.Full = &isTrue
 	r, err := c.do(ctx, cl)
-	return time.Duration(r.timeLeft) * time.Millisecond, time.Duration(r.lifetime) * time.Millisecond, err
+	return time.Duration(r.TimeLeft) * time.Millisecond, time.Duration(r.Lifetime) * time.Millisecond, err
 }
 
 // Entry returns the name of a directory's entry number i, counted from 0 in byte order. If there
@@ -88,10 +119,10 @@ func (c *Client) TimeLeft(
 // however long the directory is.
 func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOption) (name string, err error) {
 	cl := c.readCall(proto.Request_GETDIR, dir, opts)
-	cl.offset = int32(i)
-	cl.msg.Offset = &cl.offset
+	cl.Offset = int32(i)
+	cl.Msg.Offset = &cl.Offset
 	r, err := c.do(ctx, cl)
-	return r.path, err
+	return r.Path, err
 }
 
 // Set writes a file, creates missing directories above it, and returns the new revision. A file keeps
@@ -107,7 +138,7 @@ func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) 
 		return newRev, err
 	}
 	r, err := c.do(ctx, c.callAt(proto.Request_SET, path, rev, value))
-	return r.rev, err
+	return r.Rev, err
 }
 
 // Del deletes a file under the same condition as Set. So if several programs delete a file with the
@@ -124,9 +155,9 @@ func (c *Client) Del(ctx context.Context, path string, rev int64) (err error) {
 // Rev returns the revision of the latest change to the store.
 func (c *Client) Rev(ctx context.Context, opts ...ReadOption) (rev int64, err error) {
 	cl := c.pooledCall(proto.Request_REV)
-	cl.setRead(opts)
+	setRead(&cl.Request, opts)
 	r, err := c.do(ctx, cl)
-	return r.rev, err
+	return r.Rev, err
 }
 
 // Nop commits an empty change, to test whether the cluster can commit writes.
@@ -138,7 +169,7 @@ func (c *Client) Nop(ctx context.Context) error {
 // Self returns the id of the node that the client is connected to.
 func (c *Client) Self(ctx context.Context) (id string, err error) {
 	r, err := c.do(ctx, c.pooledCall(proto.Request_SELF))
-	return string(r.value), err
+	return string(r.Value), err
 }
 
 // Wait returns the first change, at revision rev or later, to a file that matches glob. Past
@@ -147,7 +178,7 @@ func (c *Client) Self(ctx context.Context) (id string, err error) {
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
 	watched, err := c.watchedGlob(ctx, glob, max(rev, 1))
 	if err != nil {
-		return Event{}, callError(proto.Request_WAIT, glob, err)
+		return Event{}, conn.CallError(proto.Request_WAIT, glob, err)
 	}
 	return c.waitForEvent(ctx, watched, rev)
 }
@@ -175,7 +206,7 @@ func (c *Client) waitForEvent(ctx context.Context, glob string, rev int64) (Even
 // with that name are still being deleted, or if the session to renew has ended.
 func (c *Client) Checkin(ctx context.Context, session string, rev int64) error {
 	cl := c.callAt(proto.Request_CHECKIN, session, rev, nil)
-	cl.idempotent = rev == Clobber
+	cl.Idempotent = rev == Clobber
 	_, err := c.do(ctx, cl)
 	return err
 }
@@ -191,16 +222,16 @@ func (c *Client) SetEphemeral(
 ) (newRev int64, err error) {
 	if !needsGuard(rev) || strings.Contains(session, "/") { // a node refuses such a name
 		cl := c.callAt(proto.Request_ESET, path, rev, value)
-		cl.msg.Session = &session
+		cl.Msg.Session = &session
 		r, err := c.do(ctx, cl)
-		return r.rev, err
+		return r.Rev, err
 	}
 
 	const sessionStep = 0
 	t := new(Txn).Check(ctl.Sessions+"/"+session, Clobber).Set(path, rev, value).Set(ctl.Links+path, Clobber, []byte(session))
 	newRev, failed, err := c.commitAs(ctx, proto.Request_ESET, path, t)
 	if failed == sessionStep && errors.Is(err, ErrRevMismatch) {
-		err = callError(proto.Request_ESET, path, &Error{Code: ErrNoEnt.Code, Detail: "there is no such session"})
+		err = conn.CallError(proto.Request_ESET, path, &Error{Code: ErrNoEnt.Code, Detail: "there is no such session"})
 	}
 	return newRev, err
 }
@@ -237,7 +268,7 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 		return nil, err
 	}
 	s := new(Status)
-	if err := json.Unmarshal(r.value, s); err != nil {
+	if err := json.Unmarshal(r.Value, s); err != nil {
 		return nil, fmt.Errorf("status: %w", err)
 	}
 	return s, nil

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/client/internal/conn"
 )
 
 // A View is the files that match a glob, as of one revision. It never changes, and any number of
@@ -15,8 +17,8 @@ type View struct {
 	rev     int64
 	readRev int64 // the revision at which all files were last read
 	files   fileList
-	cluster *cluster // the cluster that rev is from
-	pastRev int64    // the highest revision of the mirror's views from earlier clusters, or 0
+	cluster *conn.Cluster // the cluster that rev is from
+	pastRev int64         // the highest revision of the mirror's views from earlier clusters, or 0
 
 	saved time.Time // when the saved copy was last known to be current; zero if the view is from a node
 	root  string    // the cluster's id before any recovery; set only with a saved copy

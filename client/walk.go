@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
@@ -35,8 +36,8 @@ func (f *File) Origin() (at time.Time, author string) {
 	return from.Time, from.Author
 }
 
-func newFile(r *reply) File {
-	return File{Path: r.path, Value: r.value, Rev: r.rev, Fields: r.origin, Since: r.since}
+func newFile(r *conn.Reply) File {
+	return File{Path: r.Path, Value: r.Value, Rev: r.Rev, Fields: r.Origin, Since: Since{r.Created, r.Writes}}
 }
 
 // Walk returns the files that match glob, depth first and in byte order of the names. All of them
@@ -69,7 +70,7 @@ type FileInfo struct {
 func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
 	return func(yield func(FileInfo, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob, noValues: true}, opts) {
-			if !yield(FileInfo{newFile(&r), int(r.len)}, err) {
+			if !yield(FileInfo{newFile(&r), int(r.Len)}, err) {
 				return
 			}
 		}
@@ -82,7 +83,7 @@ func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) 
 func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_GETDIR, path: dir}, opts) {
-			if !yield(r.path, err) {
+			if !yield(r.Path, err) {
 				return
 			}
 		}
@@ -91,10 +92,10 @@ func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) ite
 
 // listEntries returns the answers to a WALK or GETDIR. If the caller gave no revision, it chooses
 // one, and chooses again if the node does not have it.
-func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[reply, error] {
-	return func(yield func(reply, error) bool) {
+func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[conn.Reply, error] {
+	return func(yield func(conn.Reply, error) bool) {
 		for tries := 1; ; tries++ {
-			from := c.conns.currentCluster()
+			from := c.conns.Cluster()
 			pinned, err := c.pinRevision(ctx, opts)
 			begun, fixed := false, hasRevision(opts)
 			if err == nil {
@@ -111,11 +112,11 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 				}
 			}
 
-			if isTooLate(err) && !begun && !fixed && tries < maxRefusals {
+			if isTooLate(err) && !begun && !fixed && tries < conn.MaxRefusals {
 				continue
 			}
 			if err != nil {
-				yield(reply{}, callError(start.verb, start.path, err))
+				yield(conn.Reply{}, conn.CallError(start.verb, start.path, err))
 			} else if !begun && start.verb == proto.Request_WALK {
 				c.checkGlob(ctx, start.path, pinned...)
 			}
@@ -126,10 +127,10 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 
 // listReplies is replies for a listing. If a walk finds no file at the path of a directory, it continues
 // with the files below it.
-func (c *Client) listReplies(ctx context.Context, from *cluster, cur *listCursor) iter.Seq2[reply, error] {
-	return func(yield func(reply, error) bool) {
+func (c *Client) listReplies(ctx context.Context, from *conn.Cluster, cur *listCursor) iter.Seq2[conn.Reply, error] {
+	return func(yield func(conn.Reply, error) bool) {
 		below, isEmpty := *cur, true
-		for r, err := range c.replies(ctx, from, cur) {
+		for r, err := range c.conns.Replies(ctx, from, cur) {
 			if isEmpty = false; !yield(r, err) {
 				return
 			}
@@ -138,10 +139,10 @@ func (c *Client) listReplies(ctx context.Context, from *cluster, cur *listCursor
 			return
 		}
 		if isDir, err := c.isDirectory(ctx, below.path, below.opts...); err != nil {
-			yield(reply{}, err)
+			yield(conn.Reply{}, err)
 		} else if isDir {
 			below.path = globBelow(below.path)
-			c.replies(ctx, from, &below)(yield)
+			c.conns.Replies(ctx, from, &below)(yield)
 		}
 	}
 }
@@ -183,26 +184,26 @@ type listCursor struct {
 	onDisk bool   // ask the node whether the files are durable
 }
 
-func (l *listCursor) fillRequest(q *request) {
-	q.setVerb(l.verb)
-	q.setPath(l.path)
-	q.setRead(l.opts)
-	q.msg.Place = l.place
+func (l *listCursor) FillRequest(q *conn.Request) {
+	q.SetVerb(l.verb)
+	q.SetPath(l.path)
+	setRead(q, l.opts)
+	q.Msg.Place = l.place
 	if l.noValues {
-		q.msg.Page = &proto.Page{After: new(l.last), Parts: new(int32(proto.Page_FILES))}
+		q.Msg.Page = &proto.Page{After: new(l.last), Parts: new(int32(proto.Page_FILES))}
 	} else {
-		q.setOffset(l.seen)
+		q.SetOffset(l.seen)
 	}
 	if l.onDisk {
-		q.msg.Durable = &isTrue
+		q.Msg.Durable = &isTrue
 	}
 }
 
-func (l *listCursor) noteReply(r *reply) bool {
-	if l.noValues && r.path == "" { // the first or last response of a page
+func (l *listCursor) NoteReply(r *conn.Reply) bool {
+	if l.noValues && r.Path == "" { // the first or last response of a page
 		return false
 	}
-	l.last = r.path
+	l.last = r.Path
 	// A read of a lock's queue always restarts at offset 0, because it need not have a revision, and the
 	// next node may then have another queue.
 	if l.place == nil {
@@ -211,8 +212,10 @@ func (l *listCursor) noteReply(r *reply) bool {
 	return true
 }
 
-// mayMove implements cursor. It is false before the first entry if the client chose the revision:
+// MayMove implements conn.Cursor. It is false before the first entry if the client chose the revision:
 // listEntries then chooses a new revision instead.
-func (l *listCursor) mayMove() bool {
-	return !l.noMove && (l.fixed || l.seen > 0) && needsHistory(l)
+func (l *listCursor) MayMove() bool {
+	return !l.noMove && (l.fixed || l.seen > 0) && conn.NeedsHistory(l)
 }
+
+func (l *listCursor) IsCostlyToResume() bool { return true }

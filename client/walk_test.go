@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/proto"
 )
 
@@ -58,7 +59,7 @@ func TestWalkChoosesAnew(t *testing.T) {
 		files := []string{"/a", "/b", "/c"}
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", serveHistory(1, 5, files, 0))
 		w.do("b:1", serveHistory(1000, 1005, files, -1))
 		go func() {
@@ -81,7 +82,7 @@ func TestWalkTooLateAmidst(t *testing.T) {
 		files := []string{"/a", "/b", "/c"}
 		c := w.client(w.config(), "a:1")
 		synctest.Wait()
-		c.conns.nodes.setAddr("b", "b:1")
+		c.conns.SetNodeAddr("b", "b:1")
 		w.do("a:1", serveHistory(1, 5, files, 2))
 		w.do("b:1", serveHistory(1000, 1005, files, -1))
 		got, err := walkFiles(t, c, func(n int) {
@@ -110,7 +111,7 @@ func TestWalkTooLateForGood(t *testing.T) {
 		walks := w.got("a:1", proto.Request_WALK)
 		_, err = walkFiles(t, c, func(int) {})
 		assert.T(t, errors.Is(err, ErrTooLate), err)
-		assert.Equal(t, maxRefusals, w.got("a:1", proto.Request_WALK)-walks)
+		assert.Equal(t, conn.MaxRefusals, w.got("a:1", proto.Request_WALK)-walks)
 		c.Close()
 	})
 }

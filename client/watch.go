@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"iter"
+	"slices"
 	"time"
 
+	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
@@ -36,18 +37,34 @@ type Event struct {
 	Previous *File // the file before the change; set by [Client.WatchPrevious] and [Client.PastChanges]
 }
 
-func newEvent(r *reply) Event { return newEventFrom(r, origin.Of(r.origin)) }
+func newEvent(r *conn.Reply) Event { return newEventFrom(r, origin.Of(r.Origin)) }
 
-func newEventFrom(r *reply, from origin.Origin) Event {
+func newEventFrom(r *conn.Reply, from origin.Origin) Event {
 	return Event{
-		Path:  r.path,
-		Value: r.value,
-		Rev:   r.rev,
-		Del:   r.has(proto.Response_DEL_EVENT),
-		More:  r.has(proto.Response_MORE),
-		Time:  from.Time, Author: from.Author, Fields: r.origin,
-		Since: r.since, Previous: r.previous,
+		Path:  r.Path,
+		Value: r.Value,
+		Rev:   r.Rev,
+		Del:   r.Has(proto.Response_DEL_EVENT),
+		More:  r.Has(proto.Response_MORE),
+		Time:  from.Time, Author: from.Author, Fields: r.Origin,
+		Since: Since{r.Created, r.Writes}, Previous: previousFile(r),
 	}
+}
+
+// previousFile returns the file that an event has replaced or deleted, or nil.
+func previousFile(event *conn.Reply) *File {
+	if event.Previous == nil {
+		return nil
+	}
+	var a proto.Answer
+	if a.Decode(event.Previous) != nil {
+		return nil
+	}
+	f := &File{Path: event.Path, Value: slices.Clip(a.Value), Rev: a.Rev, Since: Since{a.Created, a.Writes}}
+	if len(a.Origin) > 0 {
+		f.Fields = slices.Clip(a.Origin)
+	}
+	return f
 }
 
 // A Watch returns every change to the files that match a glob, in order. Its reader may be slow:
@@ -55,7 +72,7 @@ func newEventFrom(r *reply, from origin.Origin) Event {
 // history. It keeps the changes of one revision together, up to 256 MiB.
 type Watch struct {
 	glob   string
-	stream *stream
+	stream *conn.Stream
 }
 
 // Watch watches the files that match glob, from revision rev on. With a rev of 0 it returns every
@@ -84,22 +101,22 @@ type Watch struct {
 //
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev})
+	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev})
 }
 
 // WatchPrevious is [Client.Watch] for programs that pass the changes on to others, such as caches.
 // Its events have Previous. While there are no changes, it also returns events without a Path, one
 // for each Config.Keepalive or two: all changes up to the event's Rev were returned before.
 func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	c.conns.needsProgress.Store(true)
-	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, forOthers: true})
+	c.conns.AskProgressRegularly()
+	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev, ForOthers: true})
 }
 
 // WatchSameRights is [Client.Watch] for programs that keep a copy of the files, such as backups. A watch
 // does not report the files that new permissions reveal or hide. So this one ends with [ErrRightsChanged]
 // if the files that its user may read have changed since rev, even if that change was undone.
 func (c *Client) WatchSameRights(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	return c.watchFrom(ctx, watchCursor{glob: glob, from: rev, sameRights: true})
+	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev, SameRights: true})
 }
 
 // PastChanges returns the changes to the files that match glob, from revision from on, and up to
@@ -109,13 +126,13 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 	return func(yield func(Event, error) bool) {
 		watched, err := c.watchedGlob(ctx, glob, max(from, 1))
 		if err != nil {
-			yield(Event{}, callError(proto.Request_WATCH, glob, err))
+			yield(Event{}, conn.CallError(proto.Request_WATCH, glob, err))
 			return
 		}
-		cur := &watchCursor{glob: watched, from: max(from, 1), until: &to, forOthers: true}
-		for r, err := range c.replies(ctx, c.conns.currentCluster(), cur) {
+		cur := &conn.WatchCursor{Glob: watched, From: max(from, 1), Until: &to, ForOthers: true}
+		for r, err := range c.conns.Replies(ctx, c.conns.Cluster(), cur) {
 			if err != nil {
-				yield(Event{}, callError(proto.Request_WATCH, glob, err))
+				yield(Event{}, conn.CallError(proto.Request_WATCH, glob, err))
 				return
 			}
 			if !yield(newEvent(&r), nil) {
@@ -126,21 +143,21 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 }
 
 // watchFrom opens a watch at the cursor, or after the present revision if the cursor has none.
-func (c *Client) watchFrom(ctx context.Context, cur watchCursor) (_ *Watch, err error) {
-	if cur.glob, err = c.watchedGlob(ctx, cur.glob, cur.from); err != nil {
-		return nil, callError(proto.Request_WATCH, cur.glob, err)
+func (c *Client) watchFrom(ctx context.Context, cur conn.WatchCursor) (_ *Watch, err error) {
+	if cur.Glob, err = c.watchedGlob(ctx, cur.Glob, cur.From); err != nil {
+		return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
 	}
-	if cur.from != 0 {
-		return c.newWatch(ctx, c.conns.currentCluster(), &cur)
+	if cur.From != 0 {
+		return c.newWatch(ctx, c.conns.Cluster(), &cur)
 	}
 	for {
-		from := c.conns.currentCluster()
+		from := c.conns.Cluster()
 		now, err := c.Rev(ctx)
 		if err != nil {
-			return nil, callError(proto.Request_WATCH, cur.glob, err)
+			return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
 		}
 		next := cur
-		next.from = now + 1
+		next.From = now + 1
 		w, err := c.newWatch(ctx, from, &next)
 		if !errors.Is(err, ErrOtherCluster) {
 			return w, err
@@ -149,12 +166,12 @@ func (c *Client) watchFrom(ctx context.Context, cur watchCursor) (_ *Watch, err 
 }
 
 // newWatch opens a watch. from is the cluster that the cursor's revision is from.
-func (c *Client) newWatch(ctx context.Context, from *cluster, cur *watchCursor) (*Watch, error) {
-	s, err := c.newStream(ctx, from, cur)
+func (c *Client) newWatch(ctx context.Context, from *conn.Cluster, cur *conn.WatchCursor) (*Watch, error) {
+	s, err := c.conns.NewStream(ctx, from, cur)
 	if err != nil {
-		return nil, callError(proto.Request_WATCH, cur.glob, err)
+		return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
 	}
-	return &Watch{glob: cur.glob, stream: s}, nil
+	return &Watch{glob: cur.Glob, stream: s}, nil
 }
 
 // Next waits for the next change. Only one goroutine may call it at a time. After an error the watch has
@@ -167,7 +184,7 @@ func (c *Client) newWatch(ctx context.Context, from *cluster, cur *watchCursor) 
 //   - io.EOF, if the node ended the watch
 //   - any other refusal of the node, such as [ErrBadPath]
 func (w *Watch) Next() (Event, error) {
-	r, err := w.stream.next()
+	r, err := w.stream.Next()
 	if err != nil {
 		return Event{}, w.wrapError(err)
 	}
@@ -199,16 +216,13 @@ func (w *Watch) All() iter.Seq2[Event, error] {
 // arrived, up to 1,024. It is faster than Next for many changes. If there is an error, it returns
 // buf unchanged.
 func (w *Watch) NextBatch(buf []Event) ([]Event, error) {
-	err := w.stream.awaitReplies(func() {
-		var fields []byte
-		var from origin.Origin
-		for range min(len(w.stream.queue)-w.stream.head, maxQueue) {
-			r := w.stream.popReply()
-			if !bytes.Equal(r.origin, fields) { // the changes of a revision usually share one origin
-				fields, from = r.origin, origin.Of(r.origin)
-			}
-			buf = append(buf, newEventFrom(&r, from))
+	var fields []byte
+	var from origin.Origin
+	err := w.stream.NextBatch(func(r *conn.Reply) {
+		if !bytes.Equal(r.Origin, fields) { // the changes of a revision usually share one origin
+			fields, from = r.Origin, origin.Of(r.Origin)
 		}
+		buf = append(buf, newEventFrom(r, from))
 	})
 	if err != nil {
 		return buf, w.wrapError(err)
@@ -222,98 +236,12 @@ func (w *Watch) wrapError(err error) error {
 	if errors.Is(err, ErrTooLate) {
 		err = fmt.Errorf("%w; changes may have been missed: walk at the present revision, and watch from the next", err)
 	}
-	return callError(proto.Request_WATCH, w.glob, err)
+	return conn.CallError(proto.Request_WATCH, w.glob, err)
 }
 
 // Pending reports whether Next would return at once. A program can use it to flush its output
 // before it waits.
-func (w *Watch) Pending() bool { return w.stream.hasPending() }
+func (w *Watch) Pending() bool { return w.stream.HasPending() }
 
 // Close ends the watch. A waiting Next returns [ErrClosed].
-func (w *Watch) Close() { w.stream.close() }
-
-// watchCursor is the position of a watch: a revision, and the paths of that revision's changes that have
-// arrived. Counting those changes would not be enough: if the user's permissions change between two
-// requests, the second one shows other changes of the same revision.
-type watchCursor struct {
-	glob       string
-	noMove     bool   // do not try other nodes if this one no longer has the revision
-	forOthers  bool   // add Previous and progress events: see Client.WatchPrevious
-	progress   bool   // add progress events, which have no Path, but not Previous
-	sameRights bool   // end with ErrRightsChanged if the user's permissions change
-	from       int64  // the next revision to request
-	shown      int64  // the latest revision that the caller has seen
-	until      *int64 // the last revision to return; nil: the watch has no end
-	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
-	// revision may follow.
-	seen     []uint64
-	repeated map[uint64]bool // the hashes of the paths that arrived before the latest request, to skip repeats
-	seed     maphash.Seed
-}
-
-func (w *watchCursor) fillRequest(q *request) {
-	q.setVerb(proto.Request_WATCH)
-	q.setPath(w.glob)
-	q.setRev(w.from)
-	q.msg.Until, q.shown = w.until, w.shown
-	if w.forOthers {
-		q.msg.Previous = &isTrue
-	}
-	if w.sameRights {
-		q.msg.SameRights = &isTrue
-	} else if w.glob == addrGlob {
-		// If the field is absent, a stopping member of the previous release adds a deletion to the watch.
-		q.msg.SameRights = new(false)
-	}
-	w.repeated = nil
-	if len(w.seen) > 0 {
-		w.repeated = make(map[uint64]bool, len(w.seen))
-		for _, hash := range w.seen {
-			w.repeated[hash] = true
-		}
-	}
-}
-
-func (w *watchCursor) noteReply(r *reply) bool {
-	if r.rev < w.from {
-		return false
-	}
-	if r.rev != w.from {
-		w.seen, w.repeated = w.seen[:0], nil
-	}
-	w.shown = r.rev
-
-	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.path)] // an earlier request has delivered this change
-	if !r.has(proto.Response_MORE) {
-		w.from, w.seen, w.repeated = r.rev+1, w.seen[:0], nil
-		return !repeated
-	}
-
-	w.from = r.rev
-	if !repeated {
-		w.seen = append(w.seen, w.hashOf(r.path))
-	}
-	return !repeated
-}
-
-// hashOf returns the hash of a path. A revision changes each path once.
-func (w *watchCursor) hashOf(path string) uint64 {
-	if w.seed == (maphash.Seed{}) {
-		w.seed = maphash.MakeSeed()
-	}
-	return maphash.String(w.seed, path)
-}
-
-// skipTo notes that all changes up to revision rev have arrived. It reports whether the cursor has
-// advanced.
-func (w *watchCursor) skipTo(rev int64) (isNews bool) {
-	if len(w.seen) != 0 || w.until != nil || w.from <= 0 || rev < w.from {
-		return false
-	}
-	w.from = rev + 1
-	return true
-}
-
-// mayMove implements cursor. The histories of nodes differ in length, so another node may go back
-// further.
-func (w *watchCursor) mayMove() bool { return w.from > 0 && !w.noMove }
+func (w *Watch) Close() { w.stream.Close() }

@@ -1,0 +1,131 @@
+package conn
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/ha/doozer/internal/clientfile"
+	"github.com/ha/doozer/proto"
+)
+
+// Access presents a secret to the current node, and keeps it for later connections if the node accepts it.
+func (cm *Manager) Access(ctx context.Context, secret string) error {
+	if !cm.cfg.Pinned {
+		// A SELF moves the client away from a silent node, which a login cannot do. If its error persists,
+		// the login below returns that error too.
+		_, _ = cm.Do(ctx, cm.PooledCall(proto.Request_SELF))
+	}
+	cn := cm.current.Load()
+	for {
+		err := cn.presentSecret(ctx, secret, secret)
+		switch {
+		case err == nil && cm.rememberSecret(cn, secret):
+			cm.dialer.askAgainAboutCluster(ctx, cn)
+			return nil
+		case err != nil && !errors.Is(err, ErrLost):
+			return CallError(proto.Request_ACCESS, "", err)
+		}
+		next, err := cm.nextConn(ctx, cn, proto.Request_ACCESS)
+		if errors.Is(err, errs.Permission) && cm.retryWithSecret(secret) {
+			next, err = cm.nextConn(ctx, cn, proto.Request_ACCESS)
+		}
+		if err != nil {
+			return CallError(proto.Request_ACCESS, "", err)
+		}
+		cn = next
+	}
+}
+
+// presentSecret logs in on a new connection. It tries the latest secrets of the client file, if secret
+// came from there. It also tries the previous secret, because some nodes know only that one during a
+// rotation.
+func (d *dialer) presentSecret(ctx context.Context, cn *Conn, secret string) (err error) {
+	candidates := d.file.secretsFor(secret)
+	if d.cfg.OldSecret != "" && secret == d.cfg.Secret {
+		candidates = append(candidates, d.cfg.OldSecret)
+	}
+	for _, candidate := range clientfile.Without(candidates, nil) {
+		if err = cn.presentSecret(ctx, candidate, secret); !errors.Is(err, errs.Permission) {
+			break
+		}
+	}
+	return err
+}
+
+// Login records the secret that a node has accepted. inPlaceOf is the client's configured secret, which
+// differs if an older or newer secret was presented instead.
+type Login struct {
+	secret, inPlaceOf string
+	isGenerated       bool // secret matches generatedSecret
+}
+
+// LatestLogin returns the latest login that the node has accepted, or nil. Each login has its own pointer.
+func (c *Conn) LatestLogin() *Login { return c.login.Load() }
+
+// generatedSecret matches a user's secret as "doozer user" makes it.
+var generatedSecret = regexp.MustCompile(`^[^/:]+:[A-Z2-7]{26,}$`)
+
+// printableUser returns the name of the login's user for a message, or "". Any other secret with a colon may
+// be one of the cluster, whose beginning must not be shown. l may be nil.
+func (l *Login) printableUser() string {
+	if l == nil || !l.isGenerated {
+		return ""
+	}
+	return l.user()
+}
+
+// presentSecret logs in with secret. After a success, knowsSecret(inPlaceOf) is true.
+func (c *Conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
+	cl := NewCall(proto.Request_ACCESS)
+	cl.Msg.Value = []byte(secret)
+	next := &Login{secret, inPlaceOf, generatedSecret.MatchString(secret)}
+	changesUser := next.user() != c.login.Load().user()
+	if changesUser {
+		c.countUserChange(1)
+	}
+	r := c.roundTripOnce(ctx, cl)
+	if changesUser && (r.Err == nil || IsAnswer(r.Err) || !r.sent) {
+		defer c.countUserChange(-1)
+	}
+
+	if errors.Is(r.Err, errs.Permission) && !errors.Is(r.Err, ErrLost) {
+		wrong, _ := errs.Find(r.Err)
+		wrong.WrongSecret, wrong.Root, wrong.User = true, string(r.Value), next.printableUser()
+		return errs.New(wrong)
+	}
+	if r.Err != nil {
+		return r.Err
+	}
+
+	c.login.Store(next)
+	if c.file.isSourceOf(inPlaceOf) {
+		c.file.accepted.Store(&secret)
+	}
+	return nil
+}
+
+// knowsSecret reports whether the node has accepted the secret, or none is needed.
+func (c *Conn) knowsSecret(secret string) bool {
+	l := c.login.Load()
+	return secret == "" || l != nil && secret == l.inPlaceOf
+}
+
+// minUserSecret is the length of the shortest secret that a user can have.
+const minUserSecret = 20
+
+// userOf returns the SHA-256 of the name in the secret of a user, or "". The client cannot tell
+// that name from the beginning of a secret of the cluster that has a colon, so it saves no name as
+// text. Even if the beginning is guessed from its hash, minUserSecret bytes stay unknown.
+func userOf(secret string) string {
+	if name, rest, _ := strings.Cut(secret, ":"); len(rest) >= minUserSecret {
+		return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
+	}
+	return ""
+}
+
+// UserHash returns userOf for the client's present secret.
+func (cm *Manager) UserHash() string { return userOf(*cm.dialer.secret.Load()) }

@@ -1,0 +1,98 @@
+package conn
+
+import (
+	"hash/maphash"
+
+	"github.com/ha/doozer/proto"
+)
+
+// WatchCursor is the position of a watch: a revision, and the paths of that revision's changes that have
+// arrived. Counting those changes would not be enough: if the user's permissions change between two
+// requests, the second one shows other changes of the same revision.
+type WatchCursor struct {
+	Glob       string
+	NoMove     bool   // do not try other nodes if this one no longer has the revision
+	ForOthers  bool   // add Previous and progress events: see Client.WatchPrevious
+	Progress   bool   // add progress events, which have no Path, but not Previous
+	SameRights bool   // end with ErrRightsChanged if the user's permissions change
+	From       int64  // the next revision to request
+	Shown      int64  // the latest revision that the caller has seen
+	Until      *int64 // the last revision to return; nil: the watch has no end
+	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
+	// revision may follow.
+	seen     []uint64
+	repeated map[uint64]bool // the hashes of the paths that arrived before the latest request, to skip repeats
+	seed     maphash.Seed
+}
+
+// FillRequest implements Cursor.
+func (w *WatchCursor) FillRequest(q *Request) {
+	q.SetVerb(proto.Request_WATCH)
+	q.SetPath(w.Glob)
+	q.SetRev(w.From)
+	q.Msg.Until, q.shown = w.Until, w.Shown
+	if w.ForOthers {
+		q.Msg.Previous = &isTrue
+	}
+	if w.SameRights {
+		q.Msg.SameRights = &isTrue
+	} else if w.Glob == addrGlob {
+		// If the field is absent, a stopping member of the previous release adds a deletion to the watch.
+		q.Msg.SameRights = new(false)
+	}
+	w.repeated = nil
+	if len(w.seen) > 0 {
+		w.repeated = make(map[uint64]bool, len(w.seen))
+		for _, hash := range w.seen {
+			w.repeated[hash] = true
+		}
+	}
+}
+
+// NoteReply implements Cursor.
+func (w *WatchCursor) NoteReply(r *Reply) bool {
+	if r.Rev < w.From {
+		return false
+	}
+	if r.Rev != w.From {
+		w.seen, w.repeated = w.seen[:0], nil
+	}
+	w.Shown = r.Rev
+
+	repeated := len(w.repeated) > 0 && w.repeated[w.hashOf(r.Path)] // an earlier request has delivered this change
+	if !r.Has(proto.Response_MORE) {
+		w.From, w.seen, w.repeated = r.Rev+1, w.seen[:0], nil
+		return !repeated
+	}
+
+	w.From = r.Rev
+	if !repeated {
+		w.seen = append(w.seen, w.hashOf(r.Path))
+	}
+	return !repeated
+}
+
+// hashOf returns the hash of a path. A revision changes each path once.
+func (w *WatchCursor) hashOf(path string) uint64 {
+	if w.seed == (maphash.Seed{}) {
+		w.seed = maphash.MakeSeed()
+	}
+	return maphash.String(w.seed, path)
+}
+
+// skipTo notes that all changes up to revision rev have arrived. It reports whether the cursor has
+// advanced.
+func (w *WatchCursor) skipTo(rev int64) (isNews bool) {
+	if len(w.seen) != 0 || w.Until != nil || w.From <= 0 || rev < w.From {
+		return false
+	}
+	w.From = rev + 1
+	return true
+}
+
+// MayMove implements Cursor. The histories of nodes differ in length, so another node may go back
+// further.
+func (w *WatchCursor) MayMove() bool { return w.From > 0 && !w.NoMove }
+
+// IsCostlyToResume implements Cursor.
+func (w *WatchCursor) IsCostlyToResume() bool { return false }

@@ -26,13 +26,24 @@ const (
 // guarded are the packages that the manual shows.
 var guarded = []string{"./client", "./peer/doozertest"}
 
+// announced are the breaking changes since the latest release that CHANGELOG.md gives a step for.
+var announced = []string{"client: ErrNoLockDelay: removed"}
+
 func TestReleasedProgramsCompile(t *testing.T) {
 	testenv.NeedsRelease(t, testenv.LatestRelease)
 	testenv.TrackSourcesIn(t, root, guarded...)
 	released, err := testenv.ReleaseSource(testenv.LatestRelease)
 	assert.Equal(t, nil, err)
-	for _, change := range breakingChanges(t, released, root) {
-		t.Error(change)
+	changes := breakingChanges(t, released, root)
+	for _, change := range changes {
+		if !slices.Contains(announced, change) {
+			t.Error(change)
+		}
+	}
+	for _, change := range announced {
+		if !slices.Contains(changes, change) {
+			t.Errorf("%q is no change since the latest release: remove it from the list announced", change)
+		}
 	}
 }
 

@@ -17,8 +17,6 @@ func TestSearch(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
 		ctx := shortContext(t)
-		_, err := c.Set(ctx, "/ctl/format", Clobber, []byte("1"))
-		assert.Equal(t, nil, err)
 		tx := new(Txn)
 		for i := range 100 {
 			tx.Set(fmt.Sprintf("/k/%02d", i), Missing, []byte("v"))

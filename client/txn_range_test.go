@@ -13,8 +13,6 @@ import (
 func TestTxnOfRanges(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c := startNode(t, steadyConfig()).pinnedClient(t)
-		_, err := c.Set(shortContext(t), "/ctl/format", Clobber, []byte("1"))
-		assert.Equal(t, nil, err)
 		commit := func(tx *Txn) (int64, error) { return c.Commit(shortContext(t), tx) }
 		created, err := commit(new(Txn).
 			Set("/k/a", Missing, []byte("1")).Set("/k/b", Missing, nil).Set("/k/sub/c", Missing, nil))

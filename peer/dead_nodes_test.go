@@ -28,7 +28,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		dies := start(t, quick(nodes[1].Started.Addr))
 		for _, r := range []*running{lives, dies} {
 			poll.Until(t, "it is registered", func() bool {
-				return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 7
+				return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 6
 			})
 		}
 
@@ -42,7 +42,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		})
 
 		t.Logf("forgotten within %v", time.Since(began).Round(time.Millisecond))
-		assert.Equal(t, 7, len(registry.FilesOf(nodes[0].Store.View(), lives.ID)))
+		assert.Equal(t, 6, len(registry.FilesOf(nodes[0].Store.View(), lives.ID)))
 		assert.Equal(t, 1, lives.logs.count("msg=registered"))
 		forgot := func() int {
 			return nodes[0].logs.count("forgot a node that is gone") + nodes[1].logs.count("forgot a node that is gone")

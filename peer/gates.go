@@ -31,7 +31,6 @@ const (
 	gateRights                // checks the user's permissions
 	gateValues                // validates the values of files in /ctl
 	gateLostRevs              // refuses conditions on revisions that a recovery has lost
-	gateFormat                // waits until the tree has the format that the write needs
 	gateMembers               // guards the files of membership, lease and format
 	gateLocks                 // delays new ephemeral files until the cluster grants locks
 	gateLeaving               // refuses writes shortly before this node ends
@@ -57,8 +56,6 @@ func (n *node) passGate(g gate, p *api.Proposal) error {
 		return store.CheckSets(p.Mutation, n.checkValue)
 	case gateLostRevs:
 		return n.checkLostRevs(p.Mutation)
-	case gateFormat:
-		return n.awaitFormat(p)
 	case gateMembers:
 		return n.takeMemberChange(p)
 	case gateLocks:
@@ -111,7 +108,6 @@ func (n *node) passEach(from gate, ps []api.Proposal, ordinary int) []api.Propos
 // by a client with all permissions.
 func (n *node) isOrdinary(p *api.Proposal) bool {
 	return p.Guarded == nil && n.granting.Load() && !n.life.reached(phaseRefusing) && n.checkID(p) == nil &&
-		store.FormatOf(p.Mutation) <= n.st.View().Format() &&
 		store.EachFileStepIs(p.Mutation, func(path string, rev int64) bool {
 			return !ctl.Contains(path) && !n.lost.Has(rev)
 		})

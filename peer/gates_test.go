@@ -25,7 +25,6 @@ func TestOrdinaryWrites(t *testing.T) {
 		assert.Equal(t, nil, err)
 		n := start(t, testConfig(), func(n *node) { n.lost = lineage.LostIn(recovered.View()) }).node
 		poll.Until(t, "locks are granted", n.granting.Load)
-		poll.Until(t, "the tree has fields", func() bool { return n.st.View().Format() > 0 })
 		set := func(path string, rev int64) store.Step {
 			return store.Step{Kind: store.Set, Path: path, Value: []byte("v"), Rev: rev}
 		}

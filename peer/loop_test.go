@@ -9,8 +9,6 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/store"
@@ -51,7 +49,6 @@ func TestLongDeletionLeavesTheTurn(t *testing.T) {
 		const files = admission.MaxQuickCost/store.EntryWeight + 1
 		n := start(t, testConfig())
 		c := n.dial(t)
-		poll.Until(t, "the tree has ranges", func() bool { return n.file(ctl.Format) != "" })
 		for i := 0; i < files; {
 			txn := new(client.Txn)
 			for ; i < files && txn.Len() < store.MaxStepsOfFormat0; i++ {

@@ -80,8 +80,7 @@ type node struct {
 	// has yet to record that: see recordUnconfirmed.
 	unconfirmed atomic.Bool
 
-	parkedForLocks  parkedWrites // writes that wait until the cluster grants locks: see awaitGrants
-	parkedForFormat parkedWrites // writes that wait for a higher format: see awaitFormat
+	parkedForLocks parkedWrites // writes that wait until the cluster grants locks: see awaitGrants
 }
 
 // newMachine returns the consensus of a node.

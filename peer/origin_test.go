@@ -22,13 +22,11 @@ func TestOriginInNewCluster(t *testing.T) {
 	assert.T(t, !by.Time.Before(began) && !by.Time.After(time.Now()), by)
 }
 
-// Changes have a time and an author as soon as the tree has a format above 0. All nodes keep them, also
-// one that copies the tree later.
+// Changes have a time and an author. All nodes keep them, also one that copies the tree later.
 //
 // The test runs in real time, because clients on memnet have no address as an author.
 func TestOriginOfChanges(t *testing.T) {
 	first := start(t, testConfig())
-	forget := first.holdFormat(t, first.dial(t), "0", "0")
 	c := first.dial(t)
 	w, err := c.Watch(t.Context(), "/x", 0)
 	assert.Equal(t, nil, err)
@@ -41,9 +39,7 @@ func TestOriginOfChanges(t *testing.T) {
 	}
 	_, err = c.Set(t.Context(), "/x", client.Clobber, nil)
 	assert.Equal(t, nil, err)
-	assert.Equal(t, "", next().Author)
-	forget()
-	awaitNewestFormat(t, first)
+	next()
 
 	began := time.Now().Add(-time.Millisecond)
 	for _, change := range []func() error{

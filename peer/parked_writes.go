@@ -9,13 +9,12 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/admission"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/store"
 )
 
-// Three gates park writes until an event of the cluster: gateFormat, gateMembers and gateLocks.
+// Two gates park writes until an event of the cluster: gateMembers and gateLocks.
 
 // maxParkedWrites limits the writes that wait for one event of the cluster, and maxParkedBytes
 // their bytes.
@@ -33,112 +32,24 @@ type parkedWrites struct {
 	ended   bool // no further write is parked
 }
 
-// park takes a write, and returns false if there is no room, or after end. first reports whether no
-// other write waits.
-func (w *parkedWrites) park(p api.Proposal) (first, ok bool) {
+// park takes a write, and returns false if there is no room, or after end.
+func (w *parkedWrites) park(p api.Proposal) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ended || len(w.waiting) >= maxParkedWrites || w.bytes+len(p.Mutation) > maxParkedBytes {
-		return false, false
+		return false
 	}
 	w.waiting = append(w.waiting, p)
 	w.bytes += len(p.Mutation)
-	return len(w.waiting) == 1, true
-}
-
-// takeAll returns all writes.
-func (w *parkedWrites) takeAll() (waiting []api.Proposal) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	waiting, w.waiting, w.bytes = w.waiting, nil, 0
-	return waiting
+	return true
 }
 
 // end returns all writes, and takes no further ones.
 func (w *parkedWrites) end() (waiting []api.Proposal) {
 	w.mu.Lock()
-	w.ended = true
-	w.mu.Unlock()
-	return w.takeAll()
-}
-
-// A write that needs a new format of mutations waits until the cluster uses that format: see
-// membership/format.go.
-
-// awaitFormat parks a write that needs a higher format than the tree has.
-func (n *node) awaitFormat(p *api.Proposal) error {
-	now := n.st.View().Format()
-	if now >= store.Format {
-		return nil
-	}
-
-	format := formatFor(p.Mutation)
-	if format <= now {
-		return nil
-	}
-
-	first, ok := n.parkedForFormat.park(*p)
-	if !ok {
-		return api.ErrReadonly
-	}
-	if first && !n.life.spawn(func() { n.raiseFormat(format) }) {
-		refuse(n.parkedForFormat.end())
-	}
-	return errParked
-}
-
-// formatFor returns the format that the tree needs before a mutation is proposed: that of the
-// mutation, or a higher one because of what a file means.
-func formatFor(mutation []byte) int {
-	format := store.FormatOf(mutation)
-	// gateValues has already refused invalid mutations.
-	_ = store.CheckSets(mutation, func(path string, value []byte) error {
-		format = max(format, formatOfFile(path, value))
-		return nil
-	})
-	return format
-}
-
-// formatOfFile returns the first format in which a file has its meaning. TTLs and users belong to format
-// 1, and groups to format 2. So the format of a stored tree says what a node has to know to serve it.
-func formatOfFile(path string, value []byte) int {
-	if !ctl.Contains(path) {
-		return 0
-	}
-	switch top, name := ctl.CutTop(path); top {
-	case ctl.Users:
-		if u, err := rights.Parse(name, value); err == nil && (rights.IsGroup(name) || len(u.Groups) > 0) {
-			return 2
-		}
-		return 1
-	case ctl.Links:
-		if _, ok := ctl.ParseLifetime(string(value)); ok {
-			return 1
-		}
-	}
-	return 0
-}
-
-// raiseFormat makes the cluster use a format, and then passes on the writes that wait. If it cannot, it
-// fails the writes that need this format, with the reason.
-func (n *node) raiseFormat(format int) {
-	err := n.members.RaiseFormat(n.life.serving, format)
-	ps := n.parkedForFormat.takeAll()
-	if n.life.serving.Err() != nil {
-		refuse(ps)
-		return
-	}
-	if err != nil {
-		ps = slices.DeleteFunc(ps, func(p api.Proposal) bool {
-			refused := formatFor(p.Mutation) == format
-			if refused {
-				completeNow(&p, 0, err)
-			}
-			return refused
-		})
-	}
-	n.passGates(gateFormat, ps) // Writes that need a still higher format are parked again.
-	n.Hurry()
+	defer w.mu.Unlock()
+	waiting, w.waiting, w.bytes, w.ended = w.waiting, nil, 0, true
+	return waiting
 }
 
 // takeMemberChange carries out a write that package membership refuses or adds steps to, such as a
@@ -214,8 +125,8 @@ func (n *node) awaitGrants(p *api.Proposal) error {
 		return nil
 	}
 
-	switch _, ok := n.parkedForLocks.park(*p); {
-	case ok:
+	switch {
+	case n.parkedForLocks.park(*p):
 		return errParked
 	case n.granting.Load(): // Granting has begun since the check above.
 		return nil

@@ -343,7 +343,7 @@ func TestSecondNodeWithJournal(t *testing.T) {
 
 // The power is cut twice. Each time a new cluster has all locks, and grants new ones at once,
 // because it refuses nodes of release 98bc8ec3. If it did not, such a node could have granted a
-// lock in the fast mode that no disk has, so new ones wait for a lease. The members raise such a format,
+// lock in the fast mode that no disk has, so new ones wait for a lease. The recovery raises such a format,
 // so that happens only once.
 func TestLocksAfterPowerCut(t *testing.T) {
 	testenv.SkipIfShort(t)

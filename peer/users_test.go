@@ -350,24 +350,3 @@ func TestGroupRulesHoldAtOnce(t *testing.T) {
 		assert.T(t, errors.Is(err, client.ErrPermission), "without its group a user can do nothing", err)
 	})
 }
-
-// While a node does not know groups, the error names it. Users without a group work.
-func TestGroupsNeedNewNodes(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		r := start(t, guardedConfig(t, "rw", "ro")())
-		admin := r.enter(t, "rw")
-		forget := r.holdFormat(t, admin, "1", "1")
-		_, group := admin.Set(t.Context(), rights.FilePath("@web"), client.Missing, []byte("read /app/**"))
-		_, member := admin.Set(t.Context(), rights.FilePath("one"), client.Missing, []byte("@web"))
-
-		for _, err := range []error{group, member} {
-			assert.T(t, err != nil && strings.Contains(err.Error(), "too old") &&
-				strings.Contains(err.Error(), stoppedAddr), err)
-		}
-
-		setUser(t, admin, "plain", "read /app/**")
-		assert.Equal(t, "1", r.file(ctl.Format), "a user needs no more")
-		forget()
-		setUser(t, admin, "one", "@web")
-	})
-}

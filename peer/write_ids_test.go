@@ -183,9 +183,9 @@ func TestWriteKeepsItsIDWhenNodeDecidesAgain(t *testing.T) {
 func TestWriteKeepsItsIDWhenMembersAddChecks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		r := guardedCluster(t, 1)[0]
-		assert.T(t, r.node.members.IsGuarded(mustSet(t, ctl.Format, "3")))
+		assert.T(t, r.node.members.IsGuarded(mustSet(t, ctl.Lease, "30s")))
 		c := dialWire(t, r, "rw")
-		req := c.newWrite(proto.Request_SET, ctl.Format, "3", store.Clobber)
+		req := c.newWrite(proto.Request_SET, ctl.Lease, "30s", store.Clobber)
 		assert.Equal(t, recordedResult(t, c.ask(req)), recordedResult(t, c.ask(req)))
 	})
 }

@@ -8,16 +8,19 @@ import (
 
 // A mutation with something that format 0 lacks names the format that it needs, a number. The tree has a
 // format, too, in the file ctl.Format. If that is lower, the mutation fails, and in the same way on nodes
-// that do not know the format. So the log alone decides how a mutation is applied. The format of the tree
-// rises only when all nodes know the new one: see peer/internal/membership/format.go.
+// that do not know the format. So the log alone decides how a mutation is applied. A stored tree can have any
+// format, and a running node has the highest: see peer/internal/bootstrap/format.go.
 //
 // All nodes apply the same log, so the result may depend only on the tree and the mutation. A node would
 // apply an unknown kind as a failed write, and its tree would differ from then on. So everything that
 // changes what a mutation does, such as new characters in names, belongs to a format. Mutations without a
 // number keep their meaning forever. If the latest release does not know the highest format, add a new
 // kind to that. Otherwise raise Format, and add a version of the peer protocol that knows it: see package
-// peer/internal/handshake. Some writes look the same in all formats, but need a later one for their
-// meaning: see formatFor in package peer.
+// peer/internal/handshake. A running cluster then needs two steps, which no code takes today:
+//
+//  1. When all registered nodes and journals know the format (ctl.Knows, ctl.SavedReport), a member
+//     announces it in ctl.Format, as in "4 next 5".
+//  2. When each registered node has confirmed the announcement with a pulse, a member writes "5".
 //
 // A new kind needs these places:
 //

@@ -27,7 +27,7 @@ func TestWritesWithReason(t *testing.T) {
 		return fmt.Sprint(resp.StatusCode, " ", resp.Header.Get(reasonKeptHeader))
 	}
 
-	assert.Equal(t, "200 ", send("PUT", "files/d/b", "format%200", ""))
+	assert.Equal(t, "200 ", send("PUT", "files/d/b", "", ""))
 	w.set(ctl.Format, "1")
 	for _, bad := range []string{"100%", "%ff", strings.Repeat("r", origin.MaxReason+1)} {
 		assert.Equal(t, "400 ", send("PUT", "files/d/b", bad, ""))

@@ -26,7 +26,6 @@ func startWithJobs(t *testing.T) (*virtualCluster, *client.Client) {
 	secrets, err := access.New(failoverSecret, "")
 	assert.Equal(t, nil, err)
 	c := &virtualCluster{virtual.Network(t), memcluster.Start(t, 3, peer.Config{Addr: virtualAddr, Secrets: secrets})}
-	c.expect(t, 0, "put /ctl/format 1") // so that sessions have authors
 	secret, o := c.run("user", "add", "jobs", "write", "/jobs/**")
 	assert.Equal(t, 0, o.Status, o)
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return c.network.Dial(ctx, addr) }

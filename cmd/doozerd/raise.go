@@ -21,22 +21,17 @@ const leaseTimeout = 30 * time.Second
 
 // describeSessions tells the operator, before the confirmation, how -raise-revisions affects sessions.
 func (opt *options) describeSessions(ctx context.Context) string {
-	var covers bool
-	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) (err error) {
-		covers, err = longlease.CoversOwnLeases(ctx, c)
+	err := opt.askOwnNode(ctx, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Rev(ctx)
 		return err
 	})
 
 	text := fmt.Sprintf("Meanwhile the session lease is at least %v, so that clients keep their locks.\n"+
 		"A holder that dies can keep its lock for that long after the command.\n", longlease.Lease)
-	switch {
-	case err != nil:
+	if err != nil {
 		text += fmt.Sprintf("Warning: that may fail: %v\n", err)
-	case covers:
+	} else {
 		text += "That includes sessions with a lease of their own.\n"
-	default:
-		text += "Warning: sessions with a lease of their own can lose their locks, " +
-			"because /ctl/format stays 0 until all nodes run.\n"
 	}
 	return text + "If this command is killed, repeat it: it then puts the lease back.\n"
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
@@ -145,9 +144,6 @@ func describeCause(err error) (Problem, proto.Reason) {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return *p, ""
 	}
-	if format, ok := errors.AsType[*FormatError](err); ok {
-		return format.problem()
-	}
 	return Problem{proto.Response_OTHER, err.Error(), http.StatusBadRequest}, ""
 }
 
@@ -170,28 +166,4 @@ func IsRefusal(err error) bool {
 // TryAgain returns the Problem for a temporary condition. Its code makes clients retry.
 func TryAgain(why string) *Problem {
 	return &Problem{proto.Response_READONLY, why, http.StatusServiceUnavailable}
-}
-
-// FormatError says why the cluster cannot use a newer format of mutations yet, which a write needs.
-// Nothing was proposed.
-type FormatError struct {
-	Old     []string // nodes that do not know the format
-	Release string   // the release to which the old nodes have to be upgraded
-	// Silent lists the nodes that have not yet confirmed that they are ready for the format. It is empty
-	// if Old is set.
-	Silent []string
-}
-
-func (e *FormatError) Error() string {
-	if len(e.Old) > 0 {
-		return fmt.Sprintf("%s: upgrade them to %s: %s", proto.DetailOldNodes, e.Release, strings.Join(e.Old, ", "))
-	}
-	return "nodes have to answer before the cluster can do this for the first time: " + strings.Join(e.Silent, ", ")
-}
-
-func (e *FormatError) problem() (Problem, proto.Reason) {
-	if len(e.Old) > 0 {
-		return Problem{proto.Response_OTHER, e.Error(), http.StatusNotImplemented}, proto.ReasonOldNodes
-	}
-	return *TryAgain(e.Error()), ""
 }

@@ -40,10 +40,6 @@ func TestProblemOf(t *testing.T) {
 		{durable.ErrNoJournals, Problem{other, durable.ErrNoJournals.Error(), http.StatusNotImplemented}},
 		{durable.NotInTime(7), Problem{other, durable.NotInTime(7).Error(), http.StatusGatewayTimeout}},
 		{
-			&FormatError{Old: []string{"a:1"}, Release: "2"},
-			Problem{other, "some nodes are too old for this: upgrade them to 2: a:1", http.StatusNotImplemented},
-		},
-		{
 			&Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest},
 			Problem{proto.Response_MISSING_ARG, "path", http.StatusBadRequest},
 		},

@@ -27,7 +27,6 @@ func TestReasons(t *testing.T) {
 		rights.ErrDenied:                     "PERMISSION_DENIED",
 		durable.ErrNoJournals:                "NO_JOURNALS",
 		store.ErrValueTooLarge:               "VALUE_TOO_LARGE",
-		&FormatError{Old: []string{"a:1"}}:   "OLD_NODES",
 		&RecoveryError{7}:                    "RECOVERED",
 		rights.ErrChanged:                    "RIGHTS_CHANGED",
 		store.ErrTooLate:                     "",

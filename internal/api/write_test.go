@@ -81,7 +81,6 @@ func TestWritesMeanTheSameAtBothPorts(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		mode   string // the value of ctl.Durable in a cluster whose journals save nothing; "": no journals
-		format string // "": the newest
 		writes []write
 		want   string // describes the last write
 	}{
@@ -111,9 +110,6 @@ func TestWritesMeanTheSameAtBothPorts(t *testing.T) {
 		"note and tag": {
 			writes: []write{{steps: []step{set("/app/a"), deleteDir}, note: "N", tag: "T"}},
 			want:   "ok; " + by + " note N tag T; " + by + " tag T; " + by + " tag T",
-		},
-		"format 0 keeps no fields": {
-			format: "0", writes: []write{{steps: []step{set("/app/a")}, reason: "why", tag: "T"}}, want: "ok; by ",
 		},
 
 		"denied":  {writes: []write{only(set("/other")).ofUser()}, want: denied + "; audit /other"},
@@ -150,7 +146,7 @@ func TestWritesMeanTheSameAtBothPorts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var mutations [2][]byte
 			for i, send := range []func(*testing.T, *recorder, write) answer{sendOverTCP, sendOverHTTP} {
-				n, last, got := newRecorder(t, cmp.Or(c.format, strconv.Itoa(store.Format)), c.mode), write{}, answer{}
+				n, last, got := newRecorder(t, c.mode), write{}, answer{}
 				before := n.Tree.View().Applied()
 				stamp, _ := n.Tree.View().Stamp()
 				for k, w := range c.writes {
@@ -180,7 +176,7 @@ type recorder struct {
 	audited []string
 }
 
-func newRecorder(t *testing.T, format, mode string) *recorder {
+func newRecorder(t *testing.T, mode string) *recorder {
 	tree, err := store.New(store.Config{})
 	assert.Equal(t, nil, err)
 	n := &recorder{Node: &apitest.Node{Tree: tree, Clock: func() time.Time { return time.Unix(1_800_000_000, 0) }}}
@@ -199,7 +195,7 @@ func newRecorder(t *testing.T, format, mode string) *recorder {
 	secret, err := rights.NewSecret("1", password)
 	assert.Equal(t, nil, err)
 	files := []string{
-		ctl.Format, format, rights.FilePath("app"), secret.String() + "\nwrite /app/**\n", session, "",
+		ctl.Format, strconv.Itoa(store.Format), rights.FilePath("app"), secret.String() + "\nwrite /app/**\n", session, "",
 		"/app/old", "", "/app/dir/x", "", "/app/dir/y", "",
 	}
 	if mode != "" {

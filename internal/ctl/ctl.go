@@ -37,8 +37,8 @@ const (
 	// Served records how long the cluster has been serving since certain revisions. TTLs are measured by
 	// it: see package servingtime.
 	Served = Dir + "/served"
-	// Format has the mutation format that all nodes support, and the next format while the cluster
-	// prepares to switch to it: see FormatNumbers.
+	// Format has the mutation format that all nodes support, and the next format if the cluster
+	// has announced one: see FormatNumbers.
 	Format = Dir + "/format"
 	Err    = Dir + "/err" // why the latest failed write failed
 

@@ -29,25 +29,17 @@ import (
 // Lease is the session lease during the outage. A lock survives an outage of up to 0.46 * Lease.
 const Lease = ctl.OutageLease
 
-// Begin lengthens the cluster's session lease to the constant Lease, unless it is that long already. If
-// the cluster supports it (see CoversOwnLeases), Begin does the same for sessions with a lease of their
-// own. It returns how long the caller must wait until every session has been renewed with the longer
-// lease.
+// Begin lengthens the cluster's session lease to the constant Lease, unless it is that long already. It
+// does the same for sessions with a lease of their own. It returns how long the caller must wait until
+// every session has been renewed with the longer lease.
 func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err error) {
-	covers, err := CoversOwnLeases(ctx, c)
-	if err != nil {
-		return 0, err
+	txn := new(client.Txn).SetPersistent(ctl.Planned, client.Clobber, nil)
+	// A Nop asks for journals first. ErrNoJournals would not settle a write whose first answer was lost.
+	if err = c.Durable().Nop(ctx); err == nil {
+		_, err = c.Durable().Commit(ctx, txn)
 	}
-	txn := new(client.Txn)
-	if covers {
-		txn.SetPersistent(ctl.Planned, client.Clobber, nil)
-		// A Nop asks for journals first. ErrNoJournals would not settle a write whose first answer was lost.
-		if err = c.Durable().Nop(ctx); err == nil {
-			_, err = c.Durable().Commit(ctx, txn)
-		}
-		if err != nil && !errors.Is(err, client.ErrNoJournals) {
-			return 0, fmt.Errorf("write %s: %w", ctl.Planned, err)
-		}
+	if err != nil && !errors.Is(err, client.ErrNoJournals) {
+		return 0, fmt.Errorf("write %s: %w", ctl.Planned, err)
 	}
 
 	lease, usual, err := read(ctx, c)
@@ -64,17 +56,6 @@ func Begin(ctx context.Context, c *client.Client) (renewed time.Duration, err er
 		return 0, fmt.Errorf("lengthen %s: %w", ctl.Lease, err)
 	}
 	return renewalTime(ctx, c, proto.Lease(usual.Value))
-}
-
-// CoversOwnLeases reports whether a planned outage can also lengthen the sessions that have a lease of
-// their own. That needs a TTL for the file ctl.Planned, which a tree of format 0 cannot have.
-func CoversOwnLeases(ctx context.Context, c *client.Client) (bool, error) {
-	text, _, err := c.Get(ctx, ctl.Format)
-	if err != nil {
-		return false, fmt.Errorf("read %s: %w", ctl.Format, err)
-	}
-	format, _ := ctl.FormatNumbers(string(text))
-	return format > 0, nil
 }
 
 // renewalTime returns the time within which clients renew all sessions whose leases are below Lease.

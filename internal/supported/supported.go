@@ -11,6 +11,20 @@ import (
 // an older release keeps its data, but has to stop all its nodes for the upgrade.
 const Oldest = "1.11.0"
 
+// Format is the lowest format of mutations with which a node of this release runs: see store/format.go.
+// Oldest knows it, so using it rules out no node that could join, and no downgrade.
+const Format = 4
+
+// CheckFormat returns an error with the step to take if a running cluster has a format below Format.
+func CheckFormat(format int) error {
+	if format >= Format {
+		return nil
+	}
+	return fmt.Errorf("the cluster has format %d, and nodes after %s need format %d: "+
+		"start each stopped node and its journal with %[2]s, or remove it. The members then raise the format",
+		format, Oldest, Format)
+}
+
 // Check returns an error with the step to take if the node at addr runs a release before Oldest. version
 // is the text that the node reports, such as "v1.9.0". A build that leads to a release, such as
 // "v1.11.0-DEV+12.gabc", counts as that release. A text without a version proves nothing, and passes.

@@ -36,7 +36,7 @@ func (r *Reason) Apply(ctx context.Context) (context.Context, error) {
 // its reason.
 func WarnOfDroppedReason(ctx context.Context, errs io.Writer, program string) {
 	if client.ReasonDropped(ctx) {
-		Warn(errs, program, "a change was written without its reason: it did not fit, or /ctl/format is still 0")
+		Warn(errs, program, "a change was written without its reason: it did not fit")
 	}
 }
 

@@ -54,11 +54,6 @@ func (f *tailer) crossRecoveries(ctx context.Context) error {
 	if f.saved != nil && f.j.EndsEarly() {
 		return fmt.Errorf("%w: the journal has lost revisions, so it does not count in a recovery", errNewSnapshot)
 	}
-	if f.saved == nil {
-		if err := f.checkFormat(ctx, now); err != nil {
-			return err
-		}
-	}
 
 	for _, next := range slices.Backward(missed) {
 		if err := f.reachOrigin(ctx, next.FromRev); err != nil {
@@ -71,16 +66,6 @@ func (f *tailer) crossRecoveries(ctx context.Context) error {
 		f.state.setDurable(next.closed, nil)
 	}
 	return nil
-}
-
-// checkFormat returns errNewSnapshot if /ctl/format is 0. The files of such a tree keep version 1 of
-// the journal's format, which lacks the record that commitSuccessor writes.
-func (f *tailer) checkFormat(ctx context.Context, rev int64) error {
-	text, _, err := f.c.Get(ctx, ctl.Format, client.At(rev))
-	if _, format := ctl.FormatNumbers(string(text)); err == nil && format == 0 {
-		return fmt.Errorf("%w: the tree's format (%s) is 0, which is too old", errNewSnapshot, ctl.Format)
-	}
-	return err
 }
 
 // isOutage reports whether a read has failed because the cluster does not serve, or has ended

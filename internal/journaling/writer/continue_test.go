@@ -143,7 +143,7 @@ func TestBackupGapAfterRecoveries(t *testing.T) {
 			n.succeed(0, true)
 		}, 0},
 		{"a dropped write", "2", func(n *recovering) { n.succeed(2, true) }, 1},
-		{"a tree without a format", "0", func(n *recovering) { n.succeed(0, true) }, 1},
+		{"a tree without a format", "0", func(n *recovering) { n.succeed(0, true) }, 0},
 		{"a restore, and a recovery", "2", func(n *recovering) { n.succeed(0, false); n.succeed(0, true) }, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -57,7 +57,7 @@ func ReasonAt(v store.View, rev int64) string {
 // no change that needs one. Only the result shows that: the step with the reason may have deleted a file
 // that was already gone.
 func KeptReason(v store.View, rev int64) bool {
-	kept := v.Format() > 0
+	kept := true
 	for ev := range v.ChangesAt(rev) {
 		if bytesOf(ev.Fields, fieldReason) != nil {
 			return true
@@ -83,10 +83,10 @@ func (extra ExtraStep) Renumber(err error) error {
 }
 
 // AddReason returns a mutation that has the same effect, and a reason. v is the present tree. If the
-// tree has format 0, or the mutation has no room for the reason, it stays as it is.
+// mutation has no room for the reason, it stays as it is.
 func AddReason(v store.View, mutation []byte, reason string) ([]byte, ExtraStep) {
 	steps, err := store.DecodeSteps(mutation)
-	if err != nil || v.Format() == 0 {
+	if err != nil {
 		return mutation, 0
 	}
 	field := protowire.AppendString(protowire.AppendTag(nil, fieldReason, protowire.BytesType), reason)

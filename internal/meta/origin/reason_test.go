@@ -80,14 +80,6 @@ func TestAddReason(t *testing.T) {
 	}
 }
 
-func TestReasonIsDroppedInFormat0(t *testing.T) {
-	st, plain := newTree(t, "0"), encode(t, step(store.Set, "/x"))
-	mutation, _ := AddReason(st.View(), plain, "why")
-	assert.Equal(t, plain, mutation)
-	rev := apply(st, mutation)
-	assert.T(t, !KeptReason(st.View(), rev))
-}
-
 func TestReasonIsNotKeptIfItsCarrierIsGone(t *testing.T) {
 	st := newTree(t, "1")
 	mutation, _ := AddReason(st.View(), encode(t, step(store.DelRange, "/d")), "why")

@@ -29,7 +29,7 @@ type storedArchive string
 // storedArchives are all archives. Each has the data of the one before, and may add to that.
 var storedArchives = []storedArchive{
 	"e4814d0e", "98bc8ec3-from-e4814d0e", "98bc8ec3", "41324522", "d319c6ce", "43ab01a8", "9b232274", "92cf512d",
-	"9ae40641", "fdcf7369", "395a9b8f", "4b841eec",
+	"9ae40641", "fdcf7369", "395a9b8f", "4b841eec", "cbf65115",
 }
 
 // The first archives with a kind of data.
@@ -146,13 +146,13 @@ func (s stored) checkTree(n *node) {
 	s.t.Helper()
 	t := s.t
 	s.checkFiles(n, s.files())
-	awaitValue(t, n.c, "/ctl/format", "4")
+	expect(t, n.c, "/ctl/format", "4")
 
 	if s.has(withUsers) {
 		const asDeploy = "DOOZER_RWSECRET= DOOZER_USER=deploy:the-secret-of-the-user-deploy "
 		s.run(n, asDeploy+"doozer rm /app/empty")
 		require.Contains(t, s.run(n, asDeploy+"doozer put /other 1 2>&1 || true"), "permission denied")
-		require.Contains(t, originsOf(t, n.c), "/app/größe:80 deploy@127.0.0.1 2027-01-05T")
+		require.Contains(t, originsOf(t, n.c), "/app/größe:80 deploy@127.0.0.1 2027-01-0")
 	}
 	if s.has(withGroups) {
 		s.run(n, "doozer can deploy read /web/x")
@@ -232,6 +232,62 @@ func TestStoredClusterStarts(t *testing.T) {
 			expect(t, nodes[2].c, "/old/sub/b", "B")
 		}
 	})
+}
+
+// storedMachines returns machines for the nodes of the archive whose format is 0, and a function that starts
+// one of them with a program.
+func storedMachines(t *testing.T) (m *machines, start func(i int, program string)) {
+	s := unpackStored(t, withDataDirs)
+	m = newMachines(t, 3)
+	m.env, m.programs = storedEnv, make([]string, 3)
+	return m, func(i int, program string) {
+		m.programs[i] = program
+		m.on(i, "-data-dir", filepath.Join(s.dir, fmt.Sprint("n", i)))
+	}
+}
+
+// The latest release keeps an old format while a member is stopped. A new node on that member's machine
+// waits, and its advice works.
+func TestStoredFormatHoldsUpNewNode(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old := released(t)
+	m, start := storedMachines(t)
+	start(0, old)
+	start(1, old)
+	first := serving(t, m.procs[0]).dialed(t)
+	start(2, "doozerd")
+	m.procs[2].logged(t, "If this node has run in that cluster, start it with 1.11.0 first")
+
+	m.off(2)
+	start(2, old)
+	awaitValue(t, first.c, "/ctl/format", "4")
+	m.off(2)
+	start(2, "doozerd")
+	_, nodes := m.together()
+	expect(t, nodes[2].c, "/app/port", "333")
+}
+
+// A node of each release recovers a tree of an old format, whichever has the first turn. A founder of the
+// latest release keeps the format, so the new node does not join it, and then takes its own turn.
+func TestStoredFormatRecoversWithBothReleases(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old := released(t)
+	for name, programs := range map[string][]string{"old first": {old, "doozerd"}, "new first": {"doozerd", old}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m, start := storedMachines(t)
+			for i, program := range programs {
+				start(i, program)
+			}
+			for i := range programs {
+				n := serving(t, m.procs[i]).dialed(t)
+				expect(t, n.c, "/ctl/format", "4")
+				expect(t, n.c, "/app/port", "333")
+			}
+		})
+	}
 }
 
 // A backup's journal is undamaged, and has the history. A node starts from it, and from a snapshot.

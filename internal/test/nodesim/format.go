@@ -27,16 +27,18 @@ func setFormat(text string) func(journal.Disk, *journal.Archive) error {
 	}
 }
 
-// expectFormat waits until the node on a host uses the highest format, or a lower one if isHighest is
-// false.
-func (w *world) expectFormat(h *host, isHighest bool) error {
-	return w.eventually(func() error {
-		return w.ask(h, func(ctx context.Context, c *client.Client) error {
-			text, _, err := c.Get(ctx, ctl.Format)
-			if now, _ := ctl.FormatNumbers(string(text)); err == nil && (now == store.Format) != isHighest {
-				return fmt.Errorf("the format is %q", text)
-			}
+// expectFormat checks that the node on a host has the highest format. It waits only until that node
+// answers, because no node may serve a lower format.
+func (w *world) expectFormat(h *host) error {
+	var text []byte
+	err := w.eventually(func() error {
+		return w.ask(h, func(ctx context.Context, c *client.Client) (err error) {
+			text, _, err = c.Get(ctx, ctl.Format)
 			return err
 		})
 	})
+	if err == nil && string(text) != ctl.FormatText(store.Format, store.Format) {
+		return fmt.Errorf("the format is %q", text)
+	}
+	return err
 }

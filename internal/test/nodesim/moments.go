@@ -42,8 +42,6 @@ func (m *moments) noticeLine(line string) {
 		m.announce(awaitSlot)
 	case strings.Contains(line, "recovering the cluster"):
 		m.announce(awaitFounding)
-	case strings.Contains(line, "the format of mutations changes"):
-		m.announce(awaitFormat)
 	}
 }
 

@@ -55,16 +55,21 @@ var scripts = []script{
 		scenario: on(three, seconds(2), cutPower.on("abcz"), start.on("ab"), expectServing.on("ab")),
 	},
 	{
-		name: "an old format is raised when all members are back",
+		name: "a recovery raises an old format without waiting for a stopped member",
 		scenario: on(layout{members: 3, ledger: true}, seconds(1), cutPower.on("abcz"), useFormat0.on("abcz"),
-			start.on("ab"), expectServing.on("ab"), seconds(5), expectOldFormat.on("ab"),
-			start.on("c"), expectNewFormat.on("abc"), start.on("z"), expectLedger.on("abc")),
+			start.on("ab"), expectNewFormat.on("ab"), expectServing.on("ab"), seconds(5),
+			start.on("c"), expectNewFormat.on("c"), start.on("z"), expectLedger.on("abc")),
 	},
 	{
-		name: "a raise of the format continues after a power cut",
+		name: "a recovery that raises the format is interrupted",
 		scenario: on(layout{members: 3, follower: true}, seconds(1), cutPower.on("abcyz"), useFormat3.on("abcz"),
-			start.on("abcyz"), awaitFormat.on("").by(10*time.Second), kill.on("c"), seconds(5),
-			cutPower.on("aby"), start.on("abcy"), expectNewFormat.on("abcy"), seconds(2)),
+			start.on("abcyz"), awaitFounding.on("").by(10*time.Second),
+			cutPower.on("abcy"), start.on("abcy"), expectNewFormat.on("abcy"), seconds(2)),
+	},
+	{
+		name: "a lone node raises an old format",
+		scenario: on(layout{members: 1}, seconds(1), cutPower.on("az"), useFormat3.on("az"),
+			start.on("a"), expectNewFormat.on("a"), expectServing.on("a")),
 	},
 	{
 		name: "one disk makes no write durable",

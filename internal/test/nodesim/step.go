@@ -78,7 +78,6 @@ const (
 	awaitGroups   action = "await a change of the groups for"
 	awaitSlot     action = "await a new member for"
 	awaitFounding action = "await a recovered cluster for" // before its first commit
-	awaitFormat   action = "await a step of the format for"
 )
 
 // Faults of the network.
@@ -187,7 +186,6 @@ const (
 	expectNoStale   action = "expect no stale read after a write at"
 	expectFresh     action = "expect fresh reads at all nodes"
 	expectJournals  action = "expect one group, with the journals of"
-	expectOldFormat action = "expect an old format at"
 	expectNewFormat action = "expect the highest format at"
 	expectList      action = "expect a list at"  // of files that have not changed
 	expectQuota     action = "expect over quota" // for a growing tree, before a write fails otherwise
@@ -242,7 +240,7 @@ func (w *world) do(s step) error {
 		b.cutPower()
 		memdisk.Exchange(a.disk, b.disk)
 
-	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding, awaitFormat:
+	case awaitWrite, awaitGrant, awaitGroups, awaitSlot, awaitFounding:
 		w.awaitMoment(s)
 
 	case addSlot, removeMember, replaceMember, replaceEarly, useFastMode, useDurableMode:
@@ -444,8 +442,8 @@ func (w *world) doAsClientOf(h *host, s step) error {
 	switch s.action {
 	case expectServing:
 		return w.expectServing(h)
-	case expectOldFormat, expectNewFormat:
-		return w.expectFormat(h, s.action == expectNewFormat)
+	case expectNewFormat:
+		return w.expectFormat(h)
 	case expectNoGap:
 		return h.expectNoGap()
 	case deleteMany:

@@ -23,10 +23,12 @@ const attachPause = 200 * time.Millisecond
 
 // attachToCluster copies the tree from one of the nodes at cfg.Attach. If no node sends a tree, it says
 // so, and tries again for AttachTimeout. But if one of them has refused this node, it fails at once.
+// It waits without a limit for a cluster whose format is too low.
 func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*snapshot.State, error) {
 	deadline := time.Now().Add(cfg.AttachTimeout)
 	for first := true; ; first = false {
 		o, err := attachOnce(ctx, cfg, me, cfg.Attach, new(ownTree))
+		pause := attachPause
 		switch {
 		case err == nil:
 			return o, nil
@@ -34,6 +36,11 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 			return nil, ctx.Err()
 		case errors.Is(err, handshake.ErrRefused):
 			return nil, fmt.Errorf("cannot attach: %w", err)
+		case awaitsFormat(err):
+			cfg.reportWait(reasonAfter(err).describe())
+			cfg.Log.Info("waiting", "for", err.Error())
+			pause = formatPause(me)
+			deadline = time.Now().Add(pause + cfg.AttachTimeout)
 		case time.Now().After(deadline):
 			return nil,
 				fmt.Errorf("cannot attach: no tree from %s within %v: %w (without -members, a cluster must run there already)",
@@ -43,7 +50,7 @@ func attachToCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (
 			cfg.Log.Warn("found no cluster yet", "at", strings.Join(cfg.Attach, ", "), "timeout", cfg.AttachTimeout,
 				"err", err)
 		}
-		if !wait.Sleep(ctx, attachPause) {
+		if !wait.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
 	}
@@ -67,6 +74,9 @@ func attachOnce(
 		if err == nil {
 			return o, nil
 		}
+		if awaitsFormat(err) { // the other nodes would send the same tree
+			return nil, err
+		}
 		if failure == nil || errors.Is(err, handshake.ErrRefused) {
 			failure = err
 		}
@@ -89,7 +99,10 @@ func attachTo(
 		s, err = snapshot.Fetch(ctx, addr, me, 0, base, build)
 		return err
 	})
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	return s, checkFormat(s.Store.View())
 }
 
 // checkReads refuses to join a cluster through the node at addr if reads require a secret there, but not

@@ -15,7 +15,8 @@
 //
 // A node takes no tree that lacks its durable data (decision.go), unless an operator says so
 // (operator.go), and none that is superseded (superseded.go). It begins no cluster next to nodes of a
-// release that is too old (old_nodes.go). While it waits, it says why (wait_reason.go).
+// release that is too old (old_nodes.go), and joins none whose format is too low (format.go). While it
+// waits, it says why (wait_reason.go).
 //
 // Members announce themselves at seed addresses where no member is, so that a node that begins there
 // finds them (announce.go).
@@ -155,7 +156,7 @@ func FindTree(ctx context.Context, cfg Config, me *handshake.Identity, l net.Lis
 	case cfg.Restore != nil:
 		r.Tree, err = cfg.restoreCluster(ctx, me, self)
 	default:
-		r.Tree, err = cfg.foundCluster(me, cfg.clockRev(), store.Format, self)
+		r.Tree, err = cfg.foundCluster(me, cfg.clockRev(), self)
 	}
 	return r, err
 }

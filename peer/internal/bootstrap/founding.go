@@ -6,10 +6,8 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/consensus"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // This file decides how nodes that start with the same command line find their cluster, or found one.
@@ -41,7 +39,6 @@ import (
 type seedReply struct {
 	Addr    string // the address that was asked
 	ID      string // the id of the answering node
-	Version uint32 // the agreed version of the peer protocol
 	Stage   proto.Stage
 	Problem error // why there is no answer, or why no cluster can be founded with that node
 
@@ -121,15 +118,4 @@ func MajorityGone(members []consensus.ID, gone func(consensus.ID) bool) bool {
 		}
 	}
 	return left <= len(members)/2
-}
-
-// firstFormat returns the format of mutations with which this node founds a cluster with the nodes that
-// answered it. It is the highest format that all of these nodes know. So the cluster can use all features
-// at once, and can still go back to the release of each of its nodes.
-func firstFormat(round []seedReply) int {
-	format := store.Format
-	for _, w := range round {
-		format = min(format, handshake.KnownFormat(w.Version))
-	}
-	return format
 }

@@ -10,10 +10,8 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/testenv"
-	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // simulate runs one schedule: faults for a while, and then none. It returns all events, and the
@@ -169,13 +167,4 @@ func TestOneRoundIsNotEnough(t *testing.T) {
 	third := slices.Clone(first)
 	third[1].ID = "B2" // the node that answered for B before may have had a tree since
 	assert.Equal(t, recovery.StartConfirm, decideFounding("A2", first, third).Kind)
-}
-
-// A cluster begins with the newest format that its founders know.
-func TestFirstFormat(t *testing.T) {
-	format := firstFormat([]seedReply{{Version: handshake.NewestVersion}})
-	me := identity()
-	o, err := new(Config).foundCluster(me, 5000, format, founder{id: me.ID, addr: me.Addr})
-	assert.Equal(t, nil, err)
-	assert.Equal(t, store.Format, o.Store.View().Format())
 }

@@ -32,40 +32,28 @@ func (m founder) files() []store.File {
 	return files
 }
 
-// foundCluster makes the tree of a new cluster that is empty, has a format of mutations, and begins
-// at the revision first.
-func (cfg *Config) foundCluster(
-	me *handshake.Identity,
-	first int64,
-	format int,
-	members ...founder,
-) (*snapshot.State, error) {
+// foundCluster makes the tree of a new cluster that is empty, and begins at the revision first.
+func (cfg *Config) foundCluster(me *handshake.Identity, first int64, members ...founder) (*snapshot.State, error) {
 	st, err := store.NewAt(cfg.Limits, first)
 	if err != nil {
 		return nil, err
 	}
 
 	id := handshake.NewID()
-	files := slices.Concat(cfg.firstFiles(me, id, members), cfg.journalFiles(id, id, first, members))
-	if format > 0 {
-		// Changes carry a timestamp only once the format is set. So ctl.Format is written first, and again
-		// at the end to get a timestamp itself.
-		file := store.File{Path: ctl.Format, Value: []byte(ctl.FormatText(format, format))}
-		files = append([]store.File{file}, files...)
-		file.Rev = first + 1
-		files = append(files, file)
-	}
+	// Changes carry a timestamp only once the format is set, so ctl.Format comes first.
+	files := slices.Concat([]store.File{formatFile(st.View())}, cfg.firstFiles(me, id, members),
+		cfg.journalFiles(id, id, first, members))
 	return beginCluster(st, me, files, me.Clock.FoundingTime(0))
 }
 
 // beginCluster writes files to the first tree of a new cluster. Each write takes one revision, and
 // File.Rev is the revision that it expects to replace. Then alpha no-ops follow, so that the membership
-// in these files is in force. If the tree has a format of mutations from an earlier cluster, that is
-// written again, after the id: see refusesOldNodes.
+// in these files is in force.
+//
+// The last write is that of ctl.Format. It follows the id: see refusesOldNodes. In a stored tree of
+// format 0, the writes before it have no timestamps.
 func beginCluster(st *store.Store, me *handshake.Identity, files []store.File, at time.Time) (*snapshot.State, error) {
-	if format, rev := st.View().Get(ctl.Format); rev > 0 {
-		files = append(slices.Clip(files), store.File{Path: ctl.Format, Value: format, Rev: rev})
-	}
+	files = append(slices.Clip(files), formatFile(st.View()))
 	base, hasTimes := st.View().Applied(), st.View().Format() > 0
 	now := origin.Origin{Time: at}
 	var log []store.Entry

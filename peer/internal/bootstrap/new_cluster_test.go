@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/recovery"
+	"github.com/ha/doozer/store"
 )
 
 // A new cluster has the revisions above the one that it is founded at, and an id of its own.
@@ -16,21 +17,23 @@ func TestBoot(t *testing.T) {
 	var ids []string
 	for _, first := range []int64{0, 1 << 45} {
 		me := identity()
-		o, err := new(Config).foundCluster(me, first, 0, founder{id: me.ID, addr: me.Addr})
+		o, err := new(Config).foundCluster(me, first, founder{id: me.ID, addr: me.Addr})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()
 		assert.Equal(t,
 			[]entry{
-				{"/ctl/cal/0", first + 7},
-				{"/ctl/id", first + 6},
-				{"/ctl/name", first + 5},
-				{"/ctl/node/addr", first + 1},
-				{"/ctl/node/format", first + 3},
-				{"/ctl/node/hostname", first + 2},
-				{"/ctl/node/version", first + 4},
+				{"/ctl/cal/0", first + 8},
+				{"/ctl/format", first + 9},
+				{"/ctl/id", first + 7},
+				{"/ctl/name", first + 6},
+				{"/ctl/node/addr", first + 2},
+				{"/ctl/node/format", first + 4},
+				{"/ctl/node/hostname", first + 3},
+				{"/ctl/node/version", first + 5},
 			}, entries(t, v))
 
-		assert.Equal(t, first+7+512, v.Applied())
+		assert.Equal(t, first+9+512, v.Applied())
+		assert.Equal(t, store.Format, v.Format())
 		assert.Equal(t, v.Applied()+1, o.FirstCommit)
 		id, _ := v.Get(ctl.ID)
 		assert.T(t, handshake.ValidID(string(id)))
@@ -45,7 +48,7 @@ func TestFoundWithJournals(t *testing.T) {
 	for _, journals := range [][2]string{{"J1", "J2"}, {"J1", ""}, {"J1", "J1"}} {
 		me := identity()
 		me.Journal = journals[0]
-		o, err := new(Config).foundCluster(me, 5000, 0, founder{me.ID, me.Addr, journals[0]},
+		o, err := new(Config).foundCluster(me, 5000, founder{me.ID, me.Addr, journals[0]},
 			founder{handshake.NewID(), "b:1", journals[1]})
 		assert.Equal(t, nil, err)
 		v := o.Store.View()

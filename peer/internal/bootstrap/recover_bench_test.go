@@ -17,7 +17,7 @@ import (
 func BenchmarkRecover100MB(b *testing.B) {
 	dir := b.TempDir()
 	members := foundersOf("A")
-	o, err := new(Config).foundCluster(identityOf(members[0]), 1000, 0, members...)
+	o, err := new(Config).foundCluster(identityOf(members[0]), 1000, members...)
 	must(b, err)
 	at := o.Store.View().Applied()
 	var log []store.Entry

@@ -34,9 +34,9 @@ func hasAllLocks(v store.View) bool {
 	return true
 }
 
-// refusesOldNodes reports whether the cluster has kept out nodes of release 98bc8ec3, which grant
-// locks that are not on disk, since it wrote ctl.Format. Locks that such a node granted earlier precede
-// that write in the log, so each tree with the format has them.
+// refusesOldNodes reports whether each lock in v was on disk before its grant. That holds from format 2
+// on, if this cluster wrote the format itself: it has since refused the nodes of release 98bc8ec3. Locks
+// that such a node granted earlier precede that write in the log, so each tree with the format has them.
 //
 // ctl.Format must be newer than the cluster's id. A node of that release may have founded the cluster
 // from the files of a newer release, and has then left ctl.Format at its old revision: see beginCluster.

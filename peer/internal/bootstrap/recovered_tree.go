@@ -60,7 +60,7 @@ func (t oldTree) hasUsersFilesAbove(rev int64) bool {
 }
 
 // isRenewed reports whether a recovery drops the old tree's file at path, because the file describes the
-// old cluster or its nodes.
+// old cluster or its nodes. It also drops files below ctl.Format, which a client of format 0 could create.
 func isRenewed(path string) bool {
 	switch path {
 	case ctl.ID, ctl.Origin, ctl.Continues, ctl.Lost, ctl.Last, ctl.AllLocks, ctl.Err, ctl.Line, ctl.Claimed,
@@ -68,7 +68,8 @@ func isRenewed(path string) bool {
 		return true
 	}
 	top, _ := ctl.CutTop(path)
-	return ctl.Contains(path) && (top == ctl.Nodes || top == ctl.Slots || strings.HasPrefix(path, ctl.Saved+"/"))
+	return ctl.Contains(path) && (top == ctl.Nodes || top == ctl.Slots || strings.HasPrefix(path, ctl.Saved+"/") ||
+		strings.HasPrefix(path, ctl.Format+"/"))
 }
 
 // recoveredTree is the first tree of a cluster that continues an older one.

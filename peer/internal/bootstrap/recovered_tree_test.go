@@ -42,7 +42,7 @@ func foundersOf(journals ...string) (list []founder) {
 // foundAt founds a cluster with recovery, in the fast mode, which begins above a revision.
 func foundAt(t *testing.T, first int64, members []founder) *snapshot.State {
 	t.Helper()
-	o, err := (&Config{FastWrites: true}).foundCluster(identityOf(members[0]), first, 0, members...)
+	o, err := (&Config{FastWrites: true}).foundCluster(identityOf(members[0]), first, members...)
 	assert.Equal(t, nil, err)
 	return o
 }
@@ -81,7 +81,7 @@ func TestRecoveredClusterKeepsFiles(t *testing.T) {
 	old := foundAt(t, 1000, was).Store
 	kept := []string{"/a", "1", "/b/c", "2", ctl.Sessions + "/s", "x", ctl.Ended + "/e", "", ctl.Links + "/a", "s",
 		ctl.Quotas + "/b", "1MB",
-		ctl.Lease, "30s", ctl.Format, "1", ctl.Backups + "/nightly", "5", ctl.Recovery + "/durable", "true"}
+		ctl.Lease, "30s", ctl.Format, "4", ctl.Backups + "/nightly", "5", ctl.Recovery + "/durable", "true"}
 	set(t, old, kept...)
 	set(t, old, ctl.Saved+"/A", "1010 "+valueOf(old.View(), ctl.ID),
 		ctl.Err, "bad", ctl.NodeFile(was[1].id, ctl.Applied), "1500")
@@ -366,10 +366,10 @@ func TestRecoveredClusterTurnsRecoveryOn(t *testing.T) {
 func TestRecoveredClusterHasAllLocks(t *testing.T) {
 	me := foundersOf("A")[0]
 	for name, c := range map[string]struct {
-		change      []string // "newer" stands for the cluster's id
-		fromOthers  bool
-		off         bool // recovery was turned off, so the tree has a founding record and no journal groups
-		want, again bool
+		change     []string // "newer" stands for the cluster's id
+		fromOthers bool
+		off        bool // recovery was turned off, so the tree has a founding record and no journal groups
+		want       bool
 	}{
 		"durable mode":           {want: true},
 		"fast mode":              {change: []string{ctl.Durable, "false"}},
@@ -380,7 +380,6 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		"fast mode, old nodes are refused": {
 			change: []string{ctl.Durable, "false", ctl.Format, "2"},
 			want:   true,
-			again:  true,
 		},
 		"fast mode, they will be refused": {
 			change: []string{ctl.Durable, "false", ctl.Format, "1 next 2"},
@@ -392,14 +391,13 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		"old nodes are refused, and one has left a file": {
 			change: []string{ctl.Format, "2", ctl.NodeFile("old", ctl.Addr), "b:1"},
 			want:   true,
-			again:  true,
 		},
 		"old nodes are refused, locks are not granted": {
 			change: []string{ctl.Format, "2", ctl.Begun, "older newer 1 serving"},
 		},
 		"old nodes are refused, recovery was off": {change: []string{ctl.Format, "2"}, off: true},
 	} {
-		st := foundAt(t, 1000, []founder{me}).Store
+		st := foundWithoutFormat(t, 1000, []founder{me})
 		set(t, st, ctl.Durable, "true", ctl.NodeFile(me.id, ctl.Locks), ctl.DurableLocks)
 		id := valueOf(st.View(), ctl.ID)
 		set(t, st, ctl.Saved+"/A", string(formatSaved(1<<40, id)))
@@ -418,7 +416,7 @@ func TestRecoveredClusterHasAllLocks(t *testing.T) {
 		assert.Equal(t, c.want, recovery.HasAllLocks(o.Store.View()), name)
 
 		again := continueAt(t, o.Store.View(), 9000, []founder{me}).Store // before this one has served clients
-		assert.Equal(t, c.again, recovery.HasAllLocks(again.View()), name)
+		assert.Equal(t, c.want, recovery.HasAllLocks(again.View()), name)
 	}
 }
 

@@ -23,10 +23,14 @@ func rejoinCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*s
 	var warned time.Time
 	for {
 		var problems []string
+		pause := attachPause
 		for _, addr := range cfg.Attach {
 			s, err := rejoinAt(ctx, cfg, me, addr)
 			if err == nil {
 				return s, nil
+			}
+			if awaitsFormat(err) {
+				pause = formatPause(me)
 			}
 			problems = append(problems, err.Error())
 		}
@@ -37,7 +41,7 @@ func rejoinCluster(ctx context.Context, cfg *Config, me *handshake.Identity) (*s
 			cfg.Log.Warn("waits for the recovered cluster", "id", cfg.Rejoin.Cluster,
 				"err", strings.Join(problems, "; "))
 		}
-		if !wait.Sleep(ctx, attachPause) {
+		if !wait.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
 	}

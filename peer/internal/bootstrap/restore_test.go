@@ -140,7 +140,7 @@ func TestBootRestoreNoOrigin(t *testing.T) {
 		assert.Equal(t, nil, err)
 		_, rev := o.Store.View().Get(ctl.Origin)
 		assert.Equal(t, store.Missing, rev)
-		assert.Equal(t, int64(107+512), o.Store.View().Applied())
+		assert.Equal(t, int64(108+512), o.Store.View().Applied())
 	}
 }
 

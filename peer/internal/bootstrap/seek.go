@@ -47,6 +47,7 @@ type seeker struct {
 
 	findings Findings // what the node has learned about its data so far
 	dispute  dispute
+	low      lowFormat
 	// failing is when takeTree began to fail. It is reset when the node chooses a step other than
 	// StartAttach.
 	failing time.Time
@@ -158,7 +159,7 @@ func (s *seeker) askUntilFound(ctx context.Context) (*snapshot.State, error) {
 				news = nil // pause in full, since the failed attempt itself can signal news
 			}
 		case recovery.StartAttach:
-			o, err := s.takeTree(ctx, next, now)
+			o, err := s.joinCluster(ctx, next, now)
 			if err == nil {
 				return o, nil
 			}
@@ -331,7 +332,6 @@ func replyIn(h *proto.Hello, addr string) seedReply {
 	return seedReply{
 		Addr:     addr,
 		ID:       h.Id,
-		Version:  handshake.Version(h),
 		Stage:    h.Stage,
 		Answered: true,
 		Tree:     h.Tree,
@@ -455,12 +455,12 @@ func (s *seeker) takeTree(ctx context.Context, next recovery.StartStep, round []
 // configured number.
 func (s *seeker) foundCluster(round []seedReply) (*snapshot.State, error) {
 	s.setStage(proto.Stage_TAKING)
-	first, format := s.cfg.clockRev(), firstFormat(round)
+	first := s.cfg.clockRev()
 	round = round[:min(len(round), max(1, s.cfg.Members))] // Members is 0 for a node without seeds
 	var members []founder
 	for _, w := range round {
 		members = append(members, founder{w.ID, w.Addr, w.Journal})
 	}
 	s.cfg.Log.Info("founding a cluster", "members", addrsOf(members), "rev", first)
-	return s.cfg.foundCluster(s.me.Load(), first, format, members...)
+	return s.cfg.foundCluster(s.me.Load(), first, members...)
 }

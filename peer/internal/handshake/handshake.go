@@ -26,8 +26,7 @@
 // fields that they do not know. When a node has to know what another one understands, raise the version
 // of the protocol:
 //
-//  1. Raise NewestVersion by one, and add it to knownFormats. Two nodes speak the highest version that
-//     both know.
+//  1. Raise NewestVersion by one. Two nodes speak the highest version that both know.
 //  2. Send new messages only if Version(hello) allows it.
 //  3. All nodes read the log, whichever links they have. So a new kind of entry needs a format: see
 //     store/format.go. From the announcement of that format on, refuse the nodes that do not know it, in

@@ -18,14 +18,6 @@ const (
 	NewestVersion = 12 // the version of this release
 )
 
-// knownFormats has, for each version from oldestVersion on, the highest format of mutations that its
-// nodes know.
-var knownFormats = map[uint32]int{12: 4}
-
-// KnownFormat returns the highest format of mutations that nodes know which speak a version that Version
-// has returned.
-func KnownFormat(version uint32) int { return knownFormats[version] }
-
 // Version returns the version that this node and the one that sent h use, once each has accepted
 // the other's hello.
 func Version(h *proto.Hello) uint32 { return min(NewestVersion, max(h.Version, h.Newest)) }

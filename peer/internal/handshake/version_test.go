@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 // The hellos are those that the releases send. A refusal reaches the caller, and no offer is made.
@@ -82,13 +81,4 @@ func TestOldListener(t *testing.T) {
 func TestHelloNamesRelease(t *testing.T) {
 	h := (&Identity{Release: "v1.11.0", Secrets: access.Open()}).Hello()
 	assert.Equal(t, []any{uint32(3), uint32(NewestVersion), "v1.11.0"}, []any{h.Version, h.Newest, h.Via})
-}
-
-// A new format needs a new version: see the comment of the package.
-func TestEachVersionHasFormat(t *testing.T) {
-	for version := uint32(oldestVersion); version < NewestVersion; version++ {
-		assert.T(t, KnownFormat(version) > 0, version)
-	}
-	assert.Equal(t, 4, KnownFormat(12))
-	assert.Equal(t, store.Format, KnownFormat(NewestVersion))
 }

@@ -46,7 +46,6 @@ var ErrFixedName = errors.New("a cluster keeps its name: after the next restart 
 //
 //   - Only the members may write some files. They use Node.WriteChecked, which skips guardWrite.
 //   - A change of the lease also records the previous lease in the history.
-//   - A write that would lower the format of mutations keeps the present format.
 //   - While recovery is on, a longer lease is noted on disk first: see leases.Announce.
 //   - While recovery is on, the journal groups decide which nodes may be members: see recovery.NextStep.
 //     A write that changes the members is correct for the tree that its author saw. So it becomes a
@@ -68,7 +67,7 @@ func (e *groupsError) Error() string {
 }
 
 // guardWrite returns the mutation to propose instead of that of a client, or why the client cannot
-// write this, or not yet: a *groupsError, *formatFileError or *membersFileError, errNoMode or
+// write this, or not yet: a *groupsError, a *membersFileError, errNoMode or
 // errManyQuotas. Most mutations stay as they are. Otherwise added is true, and the new steps follow the
 // mutation's own steps. If a new step fails, the tree has changed since v: call guardWrite again.
 func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err error) {
@@ -83,9 +82,6 @@ func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 	if err := checkMembersFiles(v, steps); err != nil {
 		return nil, false, err
 	}
-	if err := checkFormatFile(v, steps); err != nil {
-		return nil, false, err
-	}
 	if exceedsQuotas(v, steps) {
 		return nil, false, errManyQuotas
 	}
@@ -98,7 +94,7 @@ func guardWrite(v store.View, mutation []byte) (guarded []byte, added bool, err 
 		}
 	}
 
-	checks := slices.Concat(leases.NoteChange(v, steps), keepFormat(v, steps))
+	checks := leases.NoteChange(v, steps)
 	if recovery.IsOn(v) && slices.ContainsFunc(steps, changesMembers) {
 		if err := checkMembers(v, steps); err != nil {
 			return nil, false, err
@@ -154,7 +150,7 @@ func checkMembersFiles(v store.View, steps []store.Step) error {
 			return errNoMode
 		case s.Path == ctl.Name && s.Kind == store.Del:
 			return ErrFixedName
-		case ctl.IsMembersFile(s.Path):
+		case ctl.IsMembersFile(s.Path), s.Path == ctl.Format:
 			return &membersFileError{s.Path}
 		}
 	}

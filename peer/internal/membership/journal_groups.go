@@ -329,14 +329,10 @@ func (k *Keeper) ChangeMembers(
 	}
 }
 
-// prepareChange adds the journal group that a mutation needs, notes a longer lease, or raises the
-// format, after guardWrite has returned the error refused for it. If the mutation cannot succeed later,
-// prepareChange returns the mutation's error, and the revision at which it fails.
+// prepareChange adds the journal group that a mutation needs, or notes a longer lease, after guardWrite has
+// returned the error refused for it. If the mutation cannot succeed later, prepareChange returns the
+// mutation's error, and the revision at which it fails.
 func (k *Keeper) prepareChange(ctx context.Context, c *Cluster, mutation []byte, refused error) (int64, error) {
-	if format, ok := errors.AsType[*formatFileError](refused); ok && format.wanted > 0 {
-		return 0, k.RaiseFormat(ctx, format.wanted)
-	}
-
 	late, ok := errors.AsType[*groupsError](refused)
 	if !ok || late.Next.Do == recovery.Refuse {
 		return 0, refused

@@ -130,7 +130,6 @@ type Keeper struct {
 	// Only the goroutine of keepMembership uses the following fields.
 	returned bool // the search for predecessors to replace is finished
 	groups   groupsWatch
-	format   dueFormat
 }
 
 // New returns a Keeper. It raises a default limit on the tree's size if the tree would have too little
@@ -184,9 +183,6 @@ func (k *Keeper) keepMembership(ctx, serving context.Context) {
 			k.Log.Warn("membership: trying again", "err", err)
 			again = retryAfter
 		}
-		if due := k.raiseOldFormat(ctx); again == 0 || 0 < due && due < again {
-			again = due
-		}
 		if !wait.ForChange(serving, k.Changed, again) {
 			return
 		}
@@ -205,9 +201,6 @@ func (k *Keeper) updateMembership(ctx context.Context) (time.Duration, error) {
 		return retryAfter, nil
 	}
 	if err := k.registerSelf(ctx, v); err != nil {
-		return 0, err
-	}
-	if err := k.answerFormat(ctx); err != nil {
 		return 0, err
 	}
 	if recovery.IsOn(k.Store.View()) {

@@ -233,13 +233,6 @@ func SavedBy(v store.View, journal string) int64 {
 	return ctl.ParseSavedReport(string(text)).RevOf(ClusterOf(v))
 }
 
-// FormatKnownBy returns the highest format of mutations that the program of a journal knows. ok is
-// false if the journal has reported nothing yet.
-func FormatKnownBy(v store.View, journal string) (format int, ok bool) {
-	text, rev := v.Get(ctl.Saved + "/" + journal)
-	return ctl.ParseSavedReport(string(text)).Format, rev > 0
-}
-
 // JournalOf returns the id of the journal of a registered node, or "".
 func JournalOf(v store.View, node string) string {
 	id, _ := v.Get(ctl.NodeFile(node, ctl.Journal))

@@ -14,7 +14,7 @@
 //
 // An answer to a read has the revision of the latest change of a key. That can be a deletion, which
 // nodes without its history do not see in the keys. So the cluster keeps the revision of the latest
-// deletion in a file, the deletion mark: see Store.markDeletions. The gateways also keep a summary of
+// deletion in a file, the deletion mark: see Store.MarkDeletions. The gateways also keep a summary of
 // which keys were deleted: see deletionSummary.
 //
 // # What a file holds

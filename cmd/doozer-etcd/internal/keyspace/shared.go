@@ -68,6 +68,6 @@ func (s *Shared) NewServices(u User) Services {
 		progressEvery: cmp.Or(s.cfg.ProgressEvery, DefaultProgressEvery),
 		logIn:         u.LogIn,
 	}
-	watches.feed.prepare = all.markDeletions
+	watches.feed.prepare = all.MarkDeletions
 	return Services{Store: keys, KV: kv, Leases: leases, Watches: watches}
 }

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -40,10 +39,10 @@ type Store struct {
 	pastFrom, pastTo atomic.Int64
 }
 
-// Open calls Prepare. Until ctx ends, it then tracks the cluster's ID, and whether an import is in
+// Open calls MarkDeletions. Until ctx ends, it then tracks the cluster's ID, and whether an import is in
 // progress.
 func (s *Store) Open(ctx context.Context) (err error) {
-	if err := s.Prepare(ctx); err != nil {
+	if err := s.MarkDeletions(ctx); err != nil {
 		return err
 	}
 	if s.cluster == nil { // Open is repeated after an error
@@ -57,42 +56,13 @@ func (s *Store) Open(ctx context.Context) (err error) {
 	return err
 }
 
-// Prepare ensures that the cluster records the latest deletion of a key (see markDeletions), and the
-// creation revision of files. A cluster whose ctl.Format is still 0 starts recording creation revisions
-// now. Files written earlier have no creation revision, so they cannot be keys.
-func (s *Store) Prepare(ctx context.Context) error {
-	text, _, err := s.Client.Get(ctx, ctl.Format)
-	if err != nil {
-		return err
-	}
-	if now, _ := ctl.FormatNumbers(string(text)); now == 0 {
-		if _, rev, err := s.Client.Stat(ctx, string(s.Dir)); err != nil {
-			return err
-		} else if rev != client.Missing {
-			return fmt.Errorf("-dir %s: its files were written before all nodes had Doozer 1.0, so they cannot be keys: delete them, or use another directory",
-				s.Dir)
-		}
-		// The first transaction with a comparison makes the cluster start recording creation revisions.
-		// This comparison always holds.
-		_, err = s.Client.Commit(
-			ctx,
-			new(client.Txn).Compare(ctl.Format, client.Revision, client.Equal|client.Greater, 0),
-		)
-		if err != nil {
-			return fmt.Errorf("cannot turn on creation revisions: %w", err)
-		}
-	}
-
-	return s.markDeletions(ctx)
-}
-
-// markDeletions creates the deletion mark, unless it exists. The cluster rewrites that file with each
+// MarkDeletions creates the deletion mark, unless it exists. The cluster rewrites that file with each
 // deletion of a key. Without the mark, a node forgets a deletion once it has left the history, and
 // watches would miss it.
 //
 // A permission error is ignored, and the next call tries again: nodes refuse the creation to read-only
 // clients.
-func (s *Store) markDeletions(ctx context.Context) error {
+func (s *Store) MarkDeletions(ctx context.Context) error {
 	if s.isMarked.Load() {
 		return nil
 	}

@@ -51,7 +51,7 @@ func Import(ctx context.Context, cfg Config, from Source, to *keyspace.Store, ou
 	if cfg.DryRun {
 		return im.printDifferences(ctx)
 	}
-	if err := im.Prepare(ctx); err != nil {
+	if err := im.MarkDeletions(ctx); err != nil {
 		return err
 	}
 	return im.run(ctx)

@@ -1,13 +1,16 @@
 package roll
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/supported"
 )
 
-// This file keeps a roll from mixing releases whose nodes refuse each other. It does no I/O.
+// This file keeps a roll from mixing releases whose nodes refuse each other.
 
 const upgradeManual = "doozer help doc/upgrade.md#from-an-older-release"
 
@@ -37,4 +40,24 @@ func checkInstalledRelease(host, installed string) error {
 		return fmt.Errorf("%s has the package of %.60s: install %s or a later release there", host, installed, supported.Oldest)
 	}
 	return nil
+}
+
+// checkFormat returns an error if the cluster's format is too low for an installed release. A node would
+// wait after its restart, and its stopped predecessor would hold up the raise. A cluster that does not
+// answer passes: its recovery raises the format.
+func (r *roller) checkFormat(ctx context.Context) error {
+	if r.before.down != nil || !slices.ContainsFunc(r.before.reports, func(rep report) bool {
+		return !rep.leftOut && rep.role != backup && rep.installed != "v"+supported.Oldest
+	}) {
+		return nil
+	}
+	said, err := r.query(ctx, r.via, r.doozer("walk", "-o", "json", ctl.Format)...)
+	if err != nil {
+		return nil
+	}
+	format := 0 // a tree of format 0 can lack the file
+	for _, file := range decodeLines[struct{ Value string }](said) {
+		format, _ = ctl.FormatNumbers(file.Value)
+	}
+	return supported.CheckFormat(format)
 }

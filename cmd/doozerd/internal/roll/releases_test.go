@@ -66,3 +66,34 @@ func TestOldPackageStopsRoll(t *testing.T) {
 		})
 	}
 }
+
+// A roll does not begin if a restarted node would wait for the cluster's format.
+func TestLowFormatStopsRoll(t *testing.T) {
+	for _, c := range []struct{ installed, file, want string }{
+		{"v1.12.0", "", "the cluster has format 0"},
+		{"v1.12.0", `{"path":"/ctl/format","value":"3 next 4"}`, "the cluster has format 3"},
+		{"v1.12.0", `{"path":"/ctl/format","value":"4"}`, ""},
+		{"v1.11.0", "", ""},
+	} {
+		inVirtualTime(t, func(t *testing.T, s *site) {
+			cfg := s.config("new")
+			cfg.Shell = func(ctx context.Context, cmd Command) error {
+				switch {
+				case slices.Contains(cmd.Args, "-v"):
+					fmt.Fprintln(cmd.Stdout, cmd.Args[0], c.installed, "(linux)")
+				case slices.Contains(cmd.Args, "/ctl/format"):
+					fmt.Fprintln(cmd.Stdout, c.file)
+				default:
+					return s.run(ctx, cmd)
+				}
+				return nil
+			}
+			if c.want == "" {
+				mustRoll(t, cfg)
+				return
+			}
+			require.Contains(t, fmt.Sprint(Run(t.Context(), cfg)), c.want)
+			assert.Equal(t, []any{"", 0}, []any{s.restarts, len(s.onDisk)})
+		})
+	}
+}

@@ -169,6 +169,9 @@ func (r *roller) prepare(ctx context.Context) error {
 	if err := r.before.obstacles(); err != nil {
 		return err
 	}
+	if err := r.checkFormat(ctx); err != nil {
+		return err
+	}
 	for _, line := range r.before.describePlan(r.Config) {
 		r.out.printf("%s", line)
 	}

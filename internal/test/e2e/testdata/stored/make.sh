@@ -6,7 +6,7 @@
 # PROGRAMS/COMMIT has doozerd, doozer and doozer-backup of that release. With FOUNDER, nodes of that
 # earlier release begin the cluster, so it keeps their format.
 set -euo pipefail
-commits='e4814d0e 98bc8ec3 41324522 d319c6ce 43ab01a8 9b232274 92cf512d 9ae40641 fdcf7369 395a9b8f 4b841eec'
+commits='e4814d0e 98bc8ec3 41324522 d319c6ce 43ab01a8 9b232274 92cf512d 9ae40641 fdcf7369 395a9b8f 4b841eec cbf65115'
 programs=$1 commit=$2 founder=${3:-$2}
 archive=$PWD/$commit${3:+-from-$3}.tar.gz
 addrs=(127.0.0.1:7191 127.0.0.1:7192 127.0.0.1:7193)

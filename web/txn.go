@@ -74,8 +74,7 @@ func (rq *request) serveTxn() error {
 const maxNote = 900
 
 // addNoteAndTag takes metadata from two headers: Doozer-Note for the steps that set or delete a file, and
-// Doozer-Tag for the whole write. The header's note only describes the write, so the write does not wait
-// for a tree of format 0 to become able to store it.
+// Doozer-Tag for the whole write.
 func (rq *request) addNoteAndTag(steps []store.Step) error {
 	note, err := rq.base64Header("Doozer-Note", maxNote)
 	if err != nil {
@@ -84,7 +83,7 @@ func (rq *request) addNoteAndTag(steps []store.Step) error {
 	if rq.write.Tag, err = rq.base64Header("Doozer-Tag", origin.MaxTag); err != nil {
 		return err
 	}
-	if len(note) == 0 || rq.cfg.Store.View().Format() == 0 {
+	if len(note) == 0 {
 		return nil
 	}
 

@@ -239,8 +239,6 @@ func TestTxnWithNote(t *testing.T) {
 		return resp.StatusCode, origin.Of(f.Fields).Author + " " + string(origin.Note(f.Fields))
 	}
 
-	status, kept := send("aGk=")
-	assert.Equal(t, []any{200, " "}, []any{status, kept})
 	w.set(ctl.Format, "1")
 	for _, c := range []struct {
 		note   string
@@ -273,7 +271,7 @@ func TestTxnWithTag(t *testing.T) {
 	}
 	const both = `{"steps":[{"op":"set","path":"/a","rev":-1,"value":""},{"op":"del-range","path":"/d","rev":-1}]}`
 
-	assert.Equal(t, 200, send("dA==", `{"steps":[{"op":"set","path":"/d/b","rev":-1,"value":""}]}`))
+	w.set("/d/b", "")
 	w.set(ctl.Format, "1")
 	assert.Equal(t, 400, send(strings.Repeat("YWFh", 7), both))
 	assert.Equal(t, 200, send("dA==", both))

@@ -32,6 +32,15 @@ const (
 	ReasonRecovering    Reason = "RECOVERING"     // the journals have yet to save the recovered tree
 )
 
+// The reasons of OTHER for a request that registers an instance of a service.
+const (
+	ReasonReplaced Reason = "REPLACED" // another program has the path, and keeps it
+	ReasonUnusable Reason = "UNUSABLE" // no caller can connect to the address
+	// ReasonNotUnlisted says that a drained instance stays listed, because the node has refused the write. The
+	// client ends its session, which deletes the file.
+	ReasonNotUnlisted Reason = "NOT_UNLISTED"
+)
+
 // ReasonHoldersDiffer is the reason of OTHER for a lock that is in use with another number of
 // holders. Only HTTP has it.
 const ReasonHoldersDiffer Reason = "HOLDERS_DIFFER"

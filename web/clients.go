@@ -123,7 +123,7 @@ func splitRoute(r *http.Request) (route, path string) {
 	if r.URL.Path == "/v1/files/" && values.Get("file") != "" {
 		return "/v1/files", values.Get("file")
 	}
-	for _, route := range []string{"/v1/files", "/v1/locks", "/v1/elections", "/v1/drains"} {
+	for _, route := range []string{"/v1/files", "/v1/locks", "/v1/elections", "/v1/drains", "/v1/instances"} {
 		if strings.HasPrefix(r.URL.Path, route+"/") {
 			return route, r.URL.Path[len(route):]
 		}

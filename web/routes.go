@@ -60,6 +60,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
 		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
+		{"PUT /v1/instances/{path...}", proto.Request_SET, (*request).registerInstance},
 		// The verb is DEL because SET would also allow a request body.
 		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstance},
 		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstance},
@@ -137,7 +138,7 @@ func withoutQuery(serve endpoint) endpoint {
 // asOneName makes ServeMux treat a file's path as a single segment. Otherwise it would redirect
 // /a//b to /a/b and /a/../b to /b, which are other files, or none.
 func asOneName(address url.URL) *url.URL {
-	for _, prefix := range []string{"/v1/files/", "/v1/locks/", "/v1/elections/", "/v1/drains/"} {
+	for _, prefix := range []string{"/v1/files/", "/v1/locks/", "/v1/elections/", "/v1/drains/", "/v1/instances/"} {
 		if path, ok := strings.CutPrefix(address.Path, prefix); ok {
 			address.RawPath = prefix + strings.ReplaceAll(url.PathEscape(path), ".", "%2E")
 		}

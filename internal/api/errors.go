@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
@@ -33,7 +34,7 @@ const (
 )
 
 // ErrNoSession is the error for a request that needs a session which does not exist.
-var ErrNoSession = errors.New("there is no such session: it has ended, or never began")
+var ErrNoSession = services.ErrNoSession
 
 // ErrFull refuses a client or a watch, because the node has too many. Another node may have room.
 var ErrFull = errors.New(proto.DetailNodeFull)
@@ -65,6 +66,9 @@ var problems = []struct {
 	detail string
 	status int
 }{
+	{errNotUnlisted, proto.Response_OTHER, proto.ReasonNotUnlisted, ownText, http.StatusConflict}, // it wraps others
+	{services.ErrReplaced, proto.Response_OTHER, proto.ReasonReplaced, ownText, http.StatusConflict},
+	{services.ErrUnusable, proto.Response_OTHER, proto.ReasonUnusable, ownText, http.StatusBadRequest},
 	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", "", http.StatusPreconditionFailed},
 	{store.ErrIsDir, proto.Response_ISDIR, "", "", http.StatusConflict},
 	{store.ErrNotDir, proto.Response_NOTDIR, "", "", http.StatusConflict},

@@ -97,6 +97,8 @@ var protocol = Table{[Limit]Info{
 	proto.Request_CHECKIN: {Access: WriteAccess, Does: Writes}, // the client repeats it only to renew a session
 	proto.Request_NOP:     {Access: WriteAccess, Does: Writes, Repeatable: true},
 
+	proto.Request_REGISTER: {Access: WriteAccess, Does: Writes, Revision: true, Repeatable: true},
+
 	proto.Request_ACCESS:   {Access: NoAccess, Does: Manages, Repeatable: true},
 	proto.Request_CANCEL:   {Access: NoAccess, Does: Manages, Repeatable: true},
 	proto.Request_SELF:     {Access: NoAccess, Does: Manages, Repeatable: true},

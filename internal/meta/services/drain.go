@@ -60,6 +60,11 @@ type Drain struct {
 	// isVague is true if the mark does not record how it was set. The drain then counts as the drain by
 	// name, and as that of any host of the instance.
 	isVague bool
+	// isInherited is true if the drain is not written yet, and is copied from another instance of its host.
+	isInherited bool
+	// writers are the users who have written the drain's marks, with "" for all clients that are not users. It is
+	// nil if a mark does not record them. See drain_host.go.
+	writers []string
 }
 
 // DrainRequest is the reason, the author and the time of one command that has asked for a drain.
@@ -110,7 +115,8 @@ type DrainChange struct {
 
 // Add returns the effect of a new drain.
 func (all Drains) Add(d Drain) DrainChange {
-	c := all.split(func(old Drain) bool { return old.Host == d.Host || old.isVague })
+	// A vague drain counts as that of the host, unless no command has asked for the new one.
+	c := all.split(func(old Drain) bool { return old.Host == d.Host || old.isVague && !d.isInherited })
 	for _, old := range c.Ended {
 		d.Earlier = append(slices.Clone(old.Earlier), old.DrainRequest)
 		if extra := len(d.Earlier) - maxEarlier; extra > 0 {

@@ -46,6 +46,10 @@ type listedDrain struct {
 	// IsNew means that the author and the time are those of the mark. A client does not know how the
 	// node will record them.
 	IsNew bool `json:"new,omitempty"`
+	// IsInherited means that the write of the mark has copied the drain from another instance of its host.
+	IsInherited bool `json:"inherited,omitempty"`
+	// Writers are Drain.writers of a host's drain, up to the previous write of the mark.
+	Writers []string `json:"writers,omitempty"`
 	// TTLMS counts from the write of the mark. It is 0 if the drain lasts as long as the mark.
 	TTLMS   int64           `json:"ttl,omitempty"`
 	Earlier []listedRequest `json:"earlier,omitempty"`
@@ -84,8 +88,10 @@ func (r *Record) Drains() Drains {
 		return nil
 	}
 	written := origin.Of(mark.Fields)
+	user, _ := written.Client()
 	whole := Drain{
 		DrainRequest: DrainRequest{string(mark.Value), written.Author, written.Time}, TimeLeftMS: r.markTimeLeftMS(),
+		writers: []string{user},
 	}
 
 	note := string(origin.Note(mark.Fields))
@@ -118,7 +124,9 @@ func parseDrainList(text string, whole Drain, age time.Duration) (all Drains) {
 			Host: listed.Host, Alias: listed.Alias, DrainRequest: listed.parse(whole.Reason), TimeLeftMS: whole.TimeLeftMS,
 		}
 		if listed.IsNew {
-			d.By, d.Time = whole.By, whole.Time
+			d.By, d.Time, d.writers = whole.By, whole.Time, whole.writers
+		} else if len(listed.Writers) > 0 {
+			d.writers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(listed.Writers, whole.writers))))
 		}
 		if listed.TTLMS > 0 {
 			left := listed.TTLMS - age.Milliseconds()
@@ -206,6 +214,9 @@ func (all Drains) encode() *Mark {
 	var list drainList
 	for _, d := range all {
 		listed := listedDrain{Host: d.Host, Alias: d.Alias, listedRequest: mark.add("", d.DrainRequest), IsNew: d.isNew}
+		if d.Host != "" {
+			listed.IsInherited, listed.Writers = d.isInherited, d.writers
+		}
 		if d.TimeLeftMS != nil && (mark.TTL == 0 || *d.TimeLeftMS < all.longestMS()) {
 			listed.TTLMS = *d.TimeLeftMS
 		}
@@ -270,7 +281,7 @@ func AddedDrain(fields []byte) (host string, isAdded bool) {
 		host, _ = parseHosts(kind)
 		return host, true
 	}
-	i := slices.IndexFunc(list.Drains, func(d listedDrain) bool { return d.IsNew })
+	i := slices.IndexFunc(list.Drains, func(d listedDrain) bool { return d.IsNew || d.IsInherited })
 	if i < 0 {
 		return "", false
 	}

@@ -163,6 +163,26 @@ func splitPort(text string) (host string, port uint16, err error) {
 	return host, uint16(n), nil
 }
 
+var errUnspecified = errors.New("stands for all addresses of a machine, and no client can connect to it")
+
+// checkConnectable returns ErrUnusable for a value below DefaultDir that is the address on which a server
+// listens, such as 0.0.0.0:80, :80 or 10.0.0.1:0. It accepts any value that is no address, because callers may
+// read that as it is.
+func checkConnectable(path string, value []byte) error {
+	_, why := parseValue(value)
+	if why == nil || !IsInDefaultDir(path) {
+		return nil
+	}
+	host, digits, _ := net.SplitHostPort(textfile.Value(string(value)))
+	port, notNumber := strconv.ParseUint(digits, 10, 64)
+	_, notIP := netip.ParseAddr(host)
+	isWildcard, isBadPort := host == "" || host == "*", port == 0 || port > math.MaxUint16
+	if errors.Is(why, errUnspecified) || notNumber == nil && (isWildcard || notIP == nil && isBadPort) {
+		return fmt.Errorf("%w: %v; register the address at which callers reach the server", ErrUnusable, why)
+	}
+	return nil
+}
+
 // setHost sets Addr or Name.
 func (in *Instance) setHost(host string) error {
 	addr, err := netip.ParseAddr(host)
@@ -170,8 +190,8 @@ func (in *Instance) setHost(host string) error {
 	case err != nil:
 		in.Name = strings.ToLower(strings.TrimSuffix(host, "."))
 		return checkHostName(in.Name)
-	case addr.IsUnspecified():
-		return fmt.Errorf("%s stands for all addresses of a machine, and no client can connect to it", addr)
+	case addr.Unmap().IsUnspecified():
+		return fmt.Errorf("%s %w", addr, errUnspecified)
 	case addr.Zone() != "":
 		return fmt.Errorf("%.80s is valid on one machine only", addr)
 	}

@@ -36,6 +36,9 @@ type LinkedFile struct {
 	Value, Fields []byte
 	Rev           int64
 	Link          string
+	// LinkRev and LinkFields are the revision and the metadata of the link. Records.AddLink does not set them.
+	LinkRev    int64
+	LinkFields []byte
 }
 
 // Exists reports whether there is such a file.
@@ -142,7 +145,10 @@ func ReadRecord(v FileReader, path string) *Record {
 	for _, top := range RecordDirs() {
 		if f, ok := v.File(top + path); ok {
 			link, _ := v.File(ctl.Links + f.Path)
-			*r.fileIn(top) = LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev, Link: string(link.Value)}
+			*r.fileIn(top) = LinkedFile{
+				Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev,
+				Link: string(link.Value), LinkRev: link.Rev, LinkFields: link.Fields,
+			}
 		}
 	}
 	return r

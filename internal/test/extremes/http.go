@@ -74,6 +74,10 @@ var routes = map[string]route{
 	"POST /v1/drains/{path...}":   {fields: "host=text ttl force id Doozer-Reason"},
 	"DELETE /v1/drains/{path...}": {fields: "host=text id Doozer-Reason"},
 
+	"PUT /v1/instances/{path...}": {
+		fields: "session! check since=rev take keep dry-run Doozer-Check-Output", body: (*Source).Value,
+	},
+
 	"GET /v1/sessions":               {fields: "filter=text local"},
 	"POST /v1/sessions":              {fields: "lease=wait label id"},
 	"PUT /v1/sessions/{session}":     {fields: "Doozer-Lease-Ms=wait"},
@@ -110,6 +114,10 @@ var httpFields = map[string]func(*Source) any{
 	"ttl":       func(s *Source) any { return OneOf(s, "1s", "1s", "1h") },
 	"text":      func(s *Source) any { return s.Text(store.MaxPath) },
 	"label":     func(s *Source) any { return s.Text(200) },
+	"check":     func(s *Source) any { return OneOf(s, "passing", "failing") },
+	"take":      func(s *Source) any { return OneOf(s, "free", "abandoned") },
+
+	"Doozer-Check-Output": func(s *Source) any { return url.PathEscape(s.Text(2000)) },
 
 	"Last-Event-ID": func(s *Source) any { return s.Rev() },
 	"If-Match":      func(s *Source) any { return OneOf(s, "*", `"`+strconv.FormatInt(s.Rev(), 10)+`"`) },

@@ -73,6 +73,14 @@ var verbs = map[string]struct {
 		s.Repeat(100, func() { list = append(list, map[string]string{"from": s.Path(), "to": s.Path()}) })
 		q.Path, q.Value = new(s.Directory()), toJSON(list)
 	}},
+	"REGISTER": {Ordinary, func(s *Source, q *request) {
+		q.Path, q.Session = new(s.Path()), new(s.Session())
+		q.Value = toJSON(proto.Registration{
+			Value: []byte(s.Text(64 << 10)), Check: OneOf(s, proto.CheckPassing, proto.CheckFailing), Output: s.Text(2000),
+			Since: OneOf(s, 0, s.Rev()), Take: OneOf(s, proto.TakeAny, proto.TakeFree, proto.TakeAbandoned),
+			Keep: s.OneIn(8), DryRun: s.OneIn(8),
+		})
+	}},
 	"PROGRESS": {Ordinary, func(s *Source, q *request) {
 		s.Repeat(1024, func() { q.Value = binary.AppendUvarint(q.Value, uint64(s.Number())) })
 	}},

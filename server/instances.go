@@ -1,0 +1,71 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
+)
+
+// serveRegister lists or unlists an instance of a service.
+func (c *conn) serveRegister(i int32) error {
+	if !c.call.All(proto.HasPath) {
+		return missingArg("path")
+	}
+	q := &services.Registration{Path: string(c.call.Path), Session: string(c.call.Session)}
+	if err := json.Unmarshal(c.call.Value, &q.Registration); err != nil {
+		return fmt.Errorf("the value of REGISTER is not a registration in JSON: %w", err)
+	}
+	if !q.DryRun && !c.call.All(proto.HasSession) {
+		return missingArg("session")
+	}
+	return c.serveInstances(i, c.newInstances(), func(ctx context.Context, in *api.Instances) (any, int64, error) {
+		state, err := in.Register(ctx, q)
+		if err != nil {
+			return nil, 0, err
+		}
+		return state, state.Rev, nil
+	})
+}
+
+// newInstances returns the server of the current request, which is about instances of services.
+func (c *conn) newInstances() *api.Instances {
+	return &api.Instances{
+		Node: c.cfg.Node, Store: c.cfg.Store, Past: c.cfg.Past,
+		Write: api.Write{Who: c.who, Author: c.author, ToDisk: c.call.Durable},
+	}
+}
+
+// serveInstances calls serve in a goroutine of its own, and sends its answer as JSON. The request pays for the
+// memory of a stream, but does not count among the watches: a node that has too many still takes registrations
+// and drains.
+func (c *conn) serveInstances(
+	i int32, in *api.Instances, serve func(context.Context, *api.Instances) (answer any, rev int64, _ error),
+) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return context.Canceled // No client is left to read this error.
+	}
+	if err := c.srv.limits.ReserveWatch(&c.memory, api.WatchBytes); err != nil {
+		return err
+	}
+	c.requests.all[i].reserved = api.WatchBytes
+
+	path := c.callPath()
+	c.running.Go(func() {
+		answer, rev, err := serve(c.ctx, in)
+		r := reply{flags: valid | done, rev: rev}
+		if err == nil {
+			r.value, err = json.Marshal(answer)
+		}
+		if r.err = withPath(err, path); err == nil && in.Write.ToDisk {
+			r.flags |= isDurable
+		}
+		c.awaitFinish(i, &r)
+	})
+	return nil
+}

@@ -1,0 +1,63 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/ctl"
+)
+
+// expectRegistration sends a registration, and checks the state in its answer.
+func expectRegistration(t *testing.T, address, value, state string, headers ...string) registrationAnswer {
+	t.Helper()
+	got := call(t, "PUT", address, value, headers...)
+	assert.Equal(t, http.StatusOK, got.status, got.body)
+	var answer registrationAnswer
+	assert.Equal(t, nil, json.Unmarshal([]byte(got.body), &answer))
+	assert.Equal(t, state, answer.State, got.body)
+	return answer
+}
+
+func TestRegisterOverHTTP(t *testing.T) {
+	w := newServicesWriter(t)
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	a := url + "/v1/instances/services/web/a?session=S"
+
+	failing := expectRegistration(t, a+"&check=failing", "h1:1", "unhealthy", checkOutputHeader, "disk%20full")
+	assert.Equal(t, []string{"disk full", "/ctl/unhealthy/services/web/a"}, []string{failing.Reason, failing.Watch})
+	failing = expectRegistration(t, a+"&check=failing", "h1:1", "unhealthy", checkOutputHeader, "100% full")
+	assert.Equal(t, "100% full", failing.Reason)
+	passing := expectRegistration(t, a+"&check=passing", "h1:1", "healthy")
+	assert.Equal(t, passing, expectRegistration(t, a+"&check=passing", "h1:1", "healthy"))
+
+	keep := fmt.Sprint(a, "&check=passing&keep=1&since=", passing.Rev)
+	w.set("/services/web/a", "")
+	assert.Equal(t, new(""), expectRegistration(t, keep, "h1:1", "unusable").Value)
+	w.set("/services/web/a", "\xff")
+	assert.Equal(t, []byte("\xff"), expectRegistration(t, keep, "h1:1", "unusable").Base64)
+
+	w.set(ctl.Sessions+"/T", "1766370000000000000 web[8]@h8")
+	other := url + "/v1/instances/services/web/a?"
+	assert.Equal(t, "web[7]@h7", expectRegistration(t, other+"dry-run=1", "h2:1", "").Predecessor.Owner)
+	expectRegistration(t, other+"session=T", "h2:1", "no-check")
+	for request, want := range map[string]string{
+		keep + " h1:1":                    `409 "REPLACED"`,
+		a + "&take=free h1:1":             `409 "REPLACED"`,
+		a + " 0.0.0.0:80":                 `400 "UNUSABLE"`,
+		a + "&check=ok h1:1":              "400 passing or failing",
+		a + "&keep=1 h1:1":                "400 keep needs since",
+		other + "session=U h1:1":          `404 "NOENT"`,
+		other + "check=passing h1:1":      "400 name the session",
+		url + "/v1/instances/?session=S ": `409 "ISDIR"`,
+	} {
+		address, value, _ := strings.Cut(request, " ")
+		status, text, _ := strings.Cut(want, " ")
+		got := call(t, "PUT", address, value)
+		assert.T(t, fmt.Sprint(got.status) == status && strings.Contains(got.body, text), request, got.status, got.body)
+	}
+}

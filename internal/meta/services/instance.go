@@ -165,10 +165,10 @@ func splitPort(text string) (host string, port uint16, err error) {
 
 var errUnspecified = errors.New("stands for all addresses of a machine, and no client can connect to it")
 
-// checkConnectable returns ErrUnusable for a value below DefaultDir that is the address on which a server
+// CheckConnectable returns ErrUnusable for a value below DefaultDir that is the address on which a server
 // listens, such as 0.0.0.0:80, :80 or 10.0.0.1:0. It accepts any value that is no address, because callers may
 // read that as it is.
-func checkConnectable(path string, value []byte) error {
+func CheckConnectable(path string, value []byte) error {
 	_, why := parseValue(value)
 	if why == nil || !IsInDefaultDir(path) {
 		return nil

@@ -121,7 +121,7 @@ func (t *Tree) planRegistration(q *Registration, applied *RegistrationPlan) (*Re
 	}
 	want.facts.IsLong = len(want.value) > maxNotedValue
 
-	if err := checkConnectable(q.Path, want.value); err != nil {
+	if err := CheckConnectable(q.Path, want.value); err != nil {
 		return nil, err
 	}
 	if err := CheckRegistered(q.Path, want.value); err != nil {

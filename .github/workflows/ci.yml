@@ -31,21 +31,21 @@ jobs:
         ~/.cache/go-build
         ~/.cache/staticcheck
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build the latest release
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       # The nightly run begins without a cache, and saves a new one. So the cache does not grow.
       - name: Restore the modules, and the caches of Go and staticcheck
         if: ${{ !inputs.target }}
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHES }}
           key: go-${{ github.run_id }}
@@ -59,7 +59,7 @@ jobs:
       - run: .ci/run "$TARGET"
       - name: Save the caches
         if: ${{ inputs.target && !cancelled() }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHES }}
           key: go-${{ github.run_id }}

@@ -24,21 +24,21 @@ jobs:
       matrix:
         target: [fuzz, vuln, vet-darwin, test]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           check-latest: true # govulncheck also checks the standard library
       - run: make ${{ matrix.target }} FUZZTIME=2m
       - name: Keep the failing inputs
         if: failure() && matrix.target == 'fuzz'
-        uses: actions/upload-artifact@v5
+        uses: actions/upload-artifact@v7
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz"
@@ -50,11 +50,11 @@ jobs:
       image: golang:1.27-bookworm
       options: --privileged --init # the fault tests create namespaces
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: Give the clone and the caches to root
@@ -70,10 +70,10 @@ jobs:
       image: golang:1.27-bookworm # the manual names the versions in Debian 12
       options: --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: Give the clone and the caches to root
@@ -88,13 +88,13 @@ jobs:
       image: golang:1.27-bookworm
       options: --init
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2 # for kube-apiserver
+      - uses: mamba-org/setup-micromamba@v3 # for kube-apiserver
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -110,13 +110,13 @@ jobs:
       image: golang:1.27-bookworm
       options: --privileged --init # the test boots systemd in namespaces
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # it builds the latest release
           persist-credentials: false
       - name: Give the clone and the caches to root
         run: chown -R root:root . "$HOME"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: apt-get update && apt-get install -y --no-install-recommends curl etcd-client iproute2 python3 systemd

@@ -15,6 +15,17 @@ func (v View) Deletions() iter.Seq[Event] {
 	}
 }
 
+// IsMissingSince reports whether the history proves that path has had no file from revision rev up to the
+// view. known is false if there is no file, and the history does not reach back to rev.
+func (v View) IsMissingSince(path string, rev int64) (isMissing, known bool) {
+	rev = min(rev, v.at)
+	if f := v.versionOf(path); f.isFile() || f.lastAsFile() > rev {
+		return false, true
+	}
+	known = rev >= v.st.hist.floorFor(compileGlob(path), v.at)
+	return known, known
+}
+
 // Before returns the state just before the changes of a revision, which can be Applied()+1 at most.
 // ok is false if the view's history does not have that state. Unlike Store.At, Before does not depend
 // on what the store has dropped since the view was taken.

@@ -90,6 +90,31 @@ func (g Glob) Dir() string {
 // Path returns the only path that the glob can match. ok is false if the glob has wildcards.
 func (g Glob) Path() (path string, ok bool) { return g.String(), !g.hasWildcard() }
 
+// AndBelow returns the glob that matches the path g and all paths below it. It returns a glob with wildcards
+// unchanged. The result is for watches and logs, in which a path can be a file at one revision and a
+// directory at another. A search of one revision needs g itself, or OnlyBelow.
+func (g Glob) AndBelow() Glob {
+	switch path, isPlain := g.Path(); {
+	case !isPlain || path == "":
+		return g
+	case path == "/":
+		return g.OnlyBelow()
+	default:
+		return Glob{glob.CompileTree(path)}
+	}
+}
+
+// OnlyBelow returns the glob of all paths below g, which must be a path without wildcards.
+func (g Glob) OnlyBelow() Glob { return compileGlob(dirPrefix(g.String()) + "**") }
+
+// Root returns the glob from which AndBelow has made g. ok is false for other globs.
+func (g Glob) Root() (root Glob, ok bool) {
+	if !g.pattern.IsTree() {
+		return Glob{}, false
+	}
+	return compileGlob(g.String()), true
+}
+
 // hasWildcard reports whether the glob can match more than one path.
 func (g Glob) hasWildcard() bool { return g.pattern.Rest() != nil }
 

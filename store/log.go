@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"iter"
 	"slices"
+	"strings"
 	"sync"
+
+	"github.com/ha/doozer/store/internal/btree"
 )
 
 // Log is a part of the kept changes, the newest first.
@@ -47,7 +50,7 @@ func (v View) SearchLog(s LogSearch) Log {
 	}
 
 	i, next := h.firstEntryFrom(before)-1, func(i int64) int64 { return i - 1 }
-	if !s.Glob.hasWildcard() {
+	if !s.Glob.hasWildcard() || s.Glob.pattern.IsTree() && !v.st.tree.hasPathsBelow(s.Glob.String()) {
 		i = h.asOf(v.st.tree.newestVersion(s.Glob.String()), before-1).historyIndex()
 		next = func(i int64) int64 { return h.entry(i).old.historyIndex() }
 	}
@@ -75,6 +78,17 @@ func (v View) SearchLog(s LogSearch) Log {
 		}
 	}
 	return l
+}
+
+// hasPathsBelow reports whether a path below dir exists, or has a change in the history.
+func (t *tree) hasPathsBelow(dir string) bool {
+	prefix := dirPrefix(dir)
+	var c btree.Cursor
+	if c.Seek(t.levelRoot(strings.Count(prefix, "/")), prefix); !c.SkipToEntry() {
+		return false
+	}
+	path, _ := c.Entry()
+	return strings.HasPrefix(path, prefix)
 }
 
 func (s *LogSearch) selects(path string) bool {

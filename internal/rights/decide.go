@@ -137,6 +137,9 @@ func (u *User) MaySearch(g store.Glob) bool {
 	if u.IsAdmin() {
 		return true
 	}
+	if root, ok := g.Root(); ok {
+		g = root
+	}
 	if path, ok := g.Path(); ok {
 		may, _ := u.May(Read, path)
 		return may || u.Below(path) != Nowhere

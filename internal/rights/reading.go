@@ -9,13 +9,13 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// This file decides whether a change of users concerns a client that keeps a copy of the files that
-// match a glob. A wrong "no" leaves the copy wrong. A wrong "yes" only makes the client read again, but
+// This file decides whether a change of users concerns a watch of the files that match a glob. A wrong
+// "no" leaves the client's copy of these files wrong. A wrong "yes" only makes the client read again, but
 // it does so for a whole fleet. So changes of secrets, of the right to write, and of the rules for other
 // files get a "no".
 
-// ErrChanged ends a watch when the set of files that its client may read has changed, if the client has
-// asked for that. It matches store.ErrTooLate, because the client has to read its files again.
+// ErrChanged ends a watch when the set of files that its client may read has changed. It matches
+// store.ErrTooLate, because the client has to read its files again.
 var ErrChanged = fmt.Errorf("%w: %s", store.ErrTooLate, proto.DetailRightsChanged)
 
 // maxVersions is how many earlier versions of a user CheckReading compares. If there are more, it
@@ -24,7 +24,8 @@ const maxVersions = 256
 
 // CheckReading returns ErrChanged if the set of g's matches that the user may read has changed at or
 // after revision from. A change that was later undone counts too, because the client may have read
-// meanwhile. known is an earlier version of the user, or nil. It only saves work.
+// meanwhile. The user's creation does not count, since no watch of that user can have begun before it. known
+// is an earlier version of the user, or nil. It only saves work.
 func (u *User) CheckReading(st *store.Store, g store.Glob, from int64, known *User) error {
 	for n := 0; u != nil && u.LatestRev() >= max(from, 1); n++ {
 		v, err := st.At(u.LatestRev() - 1)
@@ -35,12 +36,26 @@ func (u *User) CheckReading(st *store.Store, g store.Glob, from int64, known *Us
 		if known == nil || !known.isIn(v) {
 			before = UserIn(v, u.Name)
 		}
+		if _, rev := v.Get(FilePath(u.Name)); rev <= 0 && !existedBefore(st, u.Name, from) {
+			return nil
+		}
 		if !readSame(before, u, g) {
 			return ErrChanged
 		}
 		u = before
 	}
 	return nil
+}
+
+// existedBefore reports whether a user had a file just before a revision. If the history begins later, its
+// first state decides.
+func existedBefore(st *store.Store, name string, rev int64) bool {
+	v, err := st.At(max(rev-1, st.FirstKept()))
+	if err != nil {
+		return true
+	}
+	_, fileRev := v.Get(FilePath(name))
+	return fileRev > 0
 }
 
 // isIn reports whether a tree has this version of the user and of its groups.
@@ -52,6 +67,9 @@ func (u *User) isIn(v store.View) bool {
 // readSame reports whether two users may read the same paths among those that a glob matches. If it
 // cannot tell, it returns false.
 func readSame(a, b *User, g store.Glob) bool {
+	if root, ok := g.Root(); ok {
+		return readSame(a, b, root) && readSame(a, b, root.OnlyBelow())
+	}
 	_, exact := g.Path()
 	if same := readAllOrNone(a, b, g); same || exact || a.IsAdmin() || b.IsAdmin() || a == nobody || b == nobody {
 		return same

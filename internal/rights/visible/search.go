@@ -21,7 +21,27 @@ func shows(who *rights.User, g store.Glob) func(path string) bool {
 	if who.Below(g.Dir()) == rights.Everywhere {
 		return nil
 	}
+	if root, ok := g.Root(); ok {
+		showsRoot, _ := who.May(rights.Read, root.String())
+		return func(path string) bool {
+			if path == root.String() {
+				return showsRoot
+			}
+			return who.Lists(path)
+		}
+	}
 	return who.Lists
+}
+
+// Resolve returns the glob for a search of a path and all files below it: the files below g if g is the path
+// of a directory in this view, and otherwise g.
+func (v View) Resolve(g store.Glob) store.Glob {
+	if path, isPlain := g.Path(); isPlain {
+		if _, rev := v.Get(path); rev == store.Dir {
+			return g.OnlyBelow()
+		}
+	}
+	return g
 }
 
 // visible restricts the search s to the files that the user sees. The search skips directories in which

@@ -15,6 +15,7 @@ type Pattern struct {
 	rest   *Automaton // the rest, from the first wildcard on; nil if there is none
 	all    bool       // the rest is "**"
 	name   bool       // the rest is "*"
+	tree   bool       // the pattern matches the path prefix, and all paths below it
 }
 
 // Compile compiles a pattern. It does not check it.
@@ -28,6 +29,18 @@ func Compile(pattern string) Pattern {
 	}
 	return p
 }
+
+// CompileTree returns the pattern that matches a path other than "/", and all paths below it. No text
+// compiles to that pattern. Its tokens are the path and two DoubleStars, so they differ from those of every
+// other pattern, and an index of tokens finds it for each of its matches. Rest has no
+// states for it, so a walk cannot use it.
+func CompileTree(path string) Pattern {
+	tokens := path + string([]byte{DoubleStar, DoubleStar})
+	return Pattern{text: path, prefix: path, tree: true, rest: &Automaton{whole: tokens}}
+}
+
+// IsTree reports whether the pattern is from CompileTree.
+func (p *Pattern) IsTree() bool { return p.tree }
 
 // String returns the pattern as it was written.
 func (p *Pattern) String() string { return p.text }
@@ -62,6 +75,8 @@ func (p *Pattern) MatchWithin(path string, budget int) (matches bool, steps int)
 	}
 	text := path[len(p.prefix):]
 	switch {
+	case p.tree:
+		return text == "" || text[0] == '/', 0
 	case p.rest == nil || p.all:
 		return p.all || text == "", 0
 	case p.name:
@@ -84,6 +99,10 @@ func (p *Pattern) Below(dir string) (some, all bool) {
 	}
 	if p.rest == nil || !strings.HasPrefix(dir, p.prefix) {
 		return false, false
+	}
+	if p.tree {
+		isInside := len(dir) > len(p.prefix) && dir[len(p.prefix)] == '/'
+		return isInside || dir == p.prefix, isInside
 	}
 	if p.all {
 		return true, true

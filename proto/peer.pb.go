@@ -94,7 +94,7 @@ type Hello struct {
 	Seeds           []string               `protobuf:"bytes,11,rep,name=seeds,proto3" json:"seeds,omitempty"`                                               // while the sender searches for its cluster: the addresses in its -a flag, sorted
 	Members         uint32                 `protobuf:"varint,12,opt,name=members,proto3" json:"members,omitempty"`                                          // while the sender searches: the planned number of members
 	Newest          uint32                 `protobuf:"varint,15,opt,name=newest,proto3" json:"newest,omitempty"`                                            // the newest version that the sender supports; 0 if it is the oldest one
-	Via             string                 `protobuf:"bytes,16,opt,name=via,proto3" json:"via,omitempty"`                                                   // the sender's release; see peer/internal/handshake/version.go for when it is empty
+	Via             string                 `protobuf:"bytes,16,opt,name=via,proto3" json:"via,omitempty"`                                                   // the sender's release; empty only in releases that are too old
 	ReadsTakeSecret bool                   `protobuf:"varint,17,opt,name=reads_take_secret,json=readsTakeSecret,proto3" json:"reads_take_secret,omitempty"` // the sender's setting
 	Journal         string                 `protobuf:"bytes,18,opt,name=journal,proto3" json:"journal,omitempty"`                                           // the id of the journal next to the sender, if it can recover the tree from one
 	Offer           *Offer                 `protobuf:"bytes,19,opt,name=offer,proto3" json:"offer,omitempty"`                                               // in answers: what a node without a tree has to know to recover the cluster
@@ -506,7 +506,6 @@ type Offer struct {
 	FirstKept     int64                  `protobuf:"varint,6,opt,name=first_kept,json=firstKept,proto3" json:"first_kept,omitempty"`         // of a sender with a tree: the lowest revision of a Base that its history has; 0: it takes no Base
 	Known         []string               `protobuf:"bytes,7,rep,name=known,proto3" json:"known,omitempty"`                                   // the addresses of the nodes that the sender knows
 	SupersededBy  []byte                 `protobuf:"bytes,8,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"` // the line of a cluster that has superseded one of the sender's, as in TreeState
-	Declares      bool                   `protobuf:"varint,9,opt,name=declares,proto3" json:"declares,omitempty"`                            // always true: the commands of release 1.10.0 need it for Decision.supersede and overrule
 	AwaitsData    bool                   `protobuf:"varint,10,opt,name=awaits_data,json=awaitsData,proto3" json:"awaits_data,omitempty"`     // no empty cluster may be founded with the sender
 	RaiseAbove    int64                  `protobuf:"varint,11,opt,name=raise_above,json=raiseAbove,proto3" json:"raise_above,omitempty"`     // the sender's cluster has yet to pass this revision, by Decision.raise; 0: none
 	TreesDiffer   bool                   `protobuf:"varint,12,opt,name=trees_differ,json=treesDiffer,proto3" json:"trees_differ,omitempty"`  // the sender knows of running nodes in its cluster whose trees differ
@@ -598,13 +597,6 @@ func (x *Offer) GetSupersededBy() []byte {
 		return x.SupersededBy
 	}
 	return nil
-}
-
-func (x *Offer) GetDeclares() bool {
-	if x != nil {
-		return x.Declares
-	}
-	return false
 }
 
 func (x *Offer) GetAwaitsData() bool {
@@ -1594,7 +1586,7 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\x04Base\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03rev\x18\x02 \x01(\x03R\x03rev\x12\x1a\n" +
-	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\xe9\x02\n" +
+	"\bearliest\x18\x03 \x01(\x03R\bearliest\"\xd3\x02\n" +
 	"\x05Offer\x12\x16\n" +
 	"\x06quorum\x18\x01 \x01(\bR\x06quorum\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\bR\x06member\x12\x18\n" +
@@ -1604,14 +1596,14 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\n" +
 	"first_kept\x18\x06 \x01(\x03R\tfirstKept\x12\x14\n" +
 	"\x05known\x18\a \x03(\tR\x05known\x12#\n" +
-	"\rsuperseded_by\x18\b \x01(\fR\fsupersededBy\x12\x1a\n" +
-	"\bdeclares\x18\t \x01(\bR\bdeclares\x12\x1f\n" +
+	"\rsuperseded_by\x18\b \x01(\fR\fsupersededBy\x12\x1f\n" +
 	"\vawaits_data\x18\n" +
 	" \x01(\bR\n" +
 	"awaitsData\x12\x1f\n" +
 	"\vraise_above\x18\v \x01(\x03R\n" +
 	"raiseAbove\x12!\n" +
-	"\ftrees_differ\x18\f \x01(\bR\vtreesDiffer\"\xca\x02\n" +
+	"\ftrees_differ\x18\f \x01(\bR\vtreesDifferJ\x04\b\t\x10\n" +
+	"\"\xca\x02\n" +
 	"\tTreeState\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +

@@ -491,16 +491,6 @@ func (m *Offer) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x50
 	}
-	if m.Declares {
-		i--
-		if m.Declares {
-			dAtA[i] = 1
-		} else {
-			dAtA[i] = 0
-		}
-		i--
-		dAtA[i] = 0x48
-	}
 	if len(m.SupersededBy) > 0 {
 		i -= len(m.SupersededBy)
 		copy(dAtA[i:], m.SupersededBy)
@@ -1581,9 +1571,6 @@ func (m *Offer) SizeVT() (n int) {
 	l = len(m.SupersededBy)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	if m.Declares {
-		n += 2
 	}
 	if m.AwaitsData {
 		n += 2

@@ -75,6 +75,8 @@ type conn struct {
 	workers  int
 	streams  int
 
+	held heldWrites // the writes that wait until the store is up to date
+
 	// memory is what the connection makes the node keep: see memory.go.
 	memory  api.Holder
 	blocked atomic.Int32 // the goroutines that wait until the client reads
@@ -262,6 +264,9 @@ func (c *conn) submitBatch() {
 		c.cfg.Node.Propose(c.proposals)
 		clear(c.proposals) // the node owns the mutations now
 		c.proposals = c.proposals[:0]
+	}
+	if len(c.held.batch) > 0 {
+		c.submitHeld()
 	}
 	if b := c.reads; b != nil {
 		c.reads = nil

@@ -284,3 +284,9 @@ func (c *conn) lastForJournal(rev int64) int64 {
 	}
 	return v.LastChangeOf(rev, 1, func(string) bool { return true })
 }
+
+// startJournalFeed serves the watch of the node's journal. The store holds the changes that it has yet to send.
+func (w *watchStream) startJournalFeed() error {
+	w.cfg.Store.Hold(max(w.request.From-1, 0))
+	return w.start((*watchStream).sendToJournal)
+}

@@ -113,7 +113,7 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 			return err
 		}
 		c.keepView(rd, part.View)
-		part.Search(ctx, who, *rd.glob, func(f *store.File) bool {
+		part.Search(ctx, who, rd.globIn(visible.New(ctx, part.View, who)), func(f *store.File) bool {
 			goesOn = send(f)
 			return goesOn
 		})

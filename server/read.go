@@ -29,6 +29,8 @@ type read struct {
 	queued bool        // a WALK that asks for a place in the queue of a lock
 	place  int64       // if queued is true, the revision of the wanted file in the lock's queue, or 0 for the first file
 	onDisk bool        // a WALK that asks whether what it shows is durable
+	below  bool        // a LIST: a path without wildcards also stands for the files below it
+	parsed bool        // a LIST that asks for the fields of instances
 	rev    int64       // the revision that the client wants; 0: the present state
 	who    *rights.Login
 }
@@ -42,7 +44,7 @@ func (rd *read) isLong(v store.View, user *rights.User) bool {
 		!user.DecidesQuickly(len(rd.path)) {
 		return true
 	}
-	if rd.page.hasNoFiles() {
+	if rd.page.hasNoFiles() && !rd.below {
 		return !rd.page.isQuick(v, user)
 	}
 	return rd.stream || rd.glob != nil ||
@@ -100,8 +102,12 @@ func (c *conn) serveGetDir(i int32) error {
 	return c.serveRead(&rd)
 }
 
+// serveWalk serves WALK and LIST.
 func (c *conn) serveWalk(i int32) error {
 	rd := c.listRead(i)
+	if rd.verb == proto.Request_LIST {
+		rd.verb, rd.below, rd.parsed = proto.Request_WALK, true, c.call.Instances
+	}
 	if !rd.stream && !c.call.All(proto.HasPath) {
 		return missingArg("path")
 	}
@@ -111,7 +117,8 @@ func (c *conn) serveWalk(i int32) error {
 		return err
 	}
 
-	rd.glob, rd.onDisk = &g, c.call.Durable
+	_, isPlain := g.Path()
+	rd.glob, rd.onDisk, rd.below = &g, c.call.Durable, rd.below && isPlain
 	if c.call.All(proto.HasPage) {
 		if rd.page, err = newPage(&c.call, g); err != nil {
 			return err
@@ -211,7 +218,7 @@ func (c *conn) lookUp(v visible.View, rd *read) reply {
 		if !ok {
 			return reply{err: store.ErrRange}
 		}
-		r = walkReply(&f, isSet)
+		r = rd.walkReply(&f, isSet)
 	}
 	return r
 }
@@ -237,8 +244,8 @@ func getReply(v visible.View, rd *read) reply {
 }
 
 // walkReply returns the response for a file that a WALK has found.
-func walkReply(f *store.File, flags int32) reply {
-	return reply{
+func (rd *read) walkReply(f *store.File, flags int32) reply {
+	r := reply{
 		flags:  flags,
 		path:   f.Path,
 		value:  fileValue(f.Value),
@@ -246,6 +253,18 @@ func walkReply(f *store.File, flags int32) reply {
 		origin: f.Fields,
 		since:  since{f.Created, f.Writes},
 	}
+	if rd.parsed {
+		r.instance = api.InstanceOf(f.Value)
+	}
+	return r
+}
+
+// globIn returns the glob of the files that a WALK or a LIST finds in v.
+func (rd *read) globIn(v visible.View) store.Glob {
+	if rd.below {
+		return v.Resolve(*rd.glob)
+	}
+	return *rd.glob
 }
 
 // revOf returns the revision of a view: the one that the client has chosen, or the latest change.

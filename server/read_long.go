@@ -75,6 +75,11 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 		return
 	}
 	v := c.endingWithRequest(visible.New(ctx, all, rd.who.User()), rd.index)
+	if rd.below {
+		if *rd.glob = rd.globIn(v); rd.page != nil {
+			rd.page.search.Glob = *rd.glob
+		}
+	}
 	last := reply{flags: done, err: rd.checkRights(v)}
 	switch {
 	case last.err != nil:
@@ -158,7 +163,7 @@ func (c *conn) walkSender(rd *read, flags int32) func(*store.File) bool {
 			return true
 		}
 		sent++
-		r := walkReply(f, flags)
+		r := rd.walkReply(f, flags)
 		return c.awaitSend(rd.index, &r) && sent != rd.limit
 	}
 }
@@ -233,7 +238,7 @@ func (c *conn) streamPage(v visible.View, rd *read) (last reply) {
 				return false
 			}
 			sent++
-			r := walkReply(f, valid|isSet)
+			r := rd.walkReply(f, valid|isSet)
 			if !p.values {
 				r.value, r.length, r.hasLen = nil, int32(len(f.Value)), true
 			}

@@ -37,7 +37,7 @@ func withPath(err error, path string) error {
 // recognizes a dry run by a user without any write permission, which is refused before its steps are
 // checked, and keeps it out of the audit log.
 func (c *conn) withCall(err error) error {
-	if steps := c.call.Steps; err == errNoAccess && c.call.Verb == proto.Request_TXN && len(steps) > 1 && c.who.Name() != "" {
+	if steps := c.call.Steps; err == errNoAccess && hasSteps(c.call.Verb) && len(steps) > 1 && c.who.Name() != "" {
 		first, _ := newStep(&steps[0]) // The error can be ignored: like a preview, an invalid transaction has no effect.
 		last, _ := newStep(&steps[len(steps)-1])
 		return &refusal{err, c.callPath(), rights.IsPreview([]store.Step{first, last})}

@@ -41,6 +41,7 @@ type reply struct {
 	changed  int64
 	lifetime servingtime.Lifetime // the file's TTL; omitted if zero
 	previous *store.File          // the file that a change has replaced; omitted if nil
+	instance *proto.Instance      // the value as the registration of a server; omitted if nil
 	err      error                // If err is not nil, the response is an error, which uses only rev of the fields above.
 
 	applied bool // applied means that the write was applied at rev, although the response is an error.
@@ -83,7 +84,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	m := &a.msg
 	m.Tag, m.Rev, m.Path, m.Value, m.Len, m.Origin, m.Created = nil, nil, nil, nil, nil, nil, nil
 	m.Writes, m.Previous, m.At, m.Changed, m.ErrCode, m.ErrDetail = nil, nil, nil, nil, nil, nil
-	m.Lifetime, m.TimeLeft, m.Reason, m.Sick = nil, nil, nil, nil
+	m.Lifetime, m.TimeLeft, m.Reason, m.Sick, m.Instance = nil, nil, nil, nil, nil
 	a.sick = a.node.IsSick()
 	if a.sick {
 		m.Sick = &a.sick
@@ -122,7 +123,7 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 		m.Path = &a.path
 	}
 
-	m.Value, m.Origin = r.value, r.origin
+	m.Value, m.Origin, m.Instance = r.value, r.origin, r.instance
 	if r.since.created > 0 {
 		a.since = r.since
 		m.Created, m.Writes = &a.since.created, &a.since.writes
@@ -138,6 +139,9 @@ func (a *scratch) fill(s *request, r *reply) *proto.Response {
 	if r.lifetime.Whole > 0 {
 		a.lifetime, a.timeLeft = r.lifetime.Whole.Milliseconds(), r.lifetime.Left.Milliseconds()
 		m.Lifetime, m.TimeLeft = &a.lifetime, &a.timeLeft
+	} else if s.lockWait > 0 {
+		a.lifetime = s.lockWait.Milliseconds()
+		m.Lifetime = &a.lifetime
 	}
 	if r.previous != nil {
 		m.Previous = messageOf(r.previous)
@@ -176,7 +180,7 @@ func (a *scratch) revOfError(s *request, r *reply) int64 {
 	switch {
 	case a.code != proto.Response_TOO_LATE:
 		return r.rev
-	case s.verb == proto.Request_WATCH || s.verb == proto.Request_WAIT:
+	case s.verb == proto.Request_WATCH || s.verb == proto.Request_WAIT || s.verb == proto.Request_FOLLOW:
 		return max(api.FirstAfter(r.err), a.store.FirstKept()+1)
 	}
 	return a.store.FirstKept()

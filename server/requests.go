@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/rights"
@@ -231,7 +232,8 @@ type request struct {
 	countsDeleted bool  // the answer to a successful write says how many files it has deleted
 	deleted       int32 // the number of deleted files, if countsDeleted is true
 
-	reasonKept bool // the write's reason was stored: see origin.KeptReason
+	reasonKept bool          // the write's reason was stored: see origin.KeptReason
+	lockWait   time.Duration // see api.Outcome.LockWait
 
 	// The audit log needs these fields if the request is refused.
 	who      *rights.Login // the client that sent the request

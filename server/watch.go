@@ -1,14 +1,11 @@
 package server
 
 import (
-	"cmp"
 	"context"
-	"encoding/binary"
 	"io"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
@@ -21,147 +18,153 @@ const eventsAtOnce = 256
 // serveWatch begins the watch before it returns, so the watch sees the writes that follow on the
 // connection. A watch with an end revision begins later: see startWatch.
 func (c *conn) serveWatch(i int32) error {
-	from := c.call.Rev
-	if c.call.All(proto.HasUntil) {
-		return c.startWatch(i, max(from, 1), (*watchStream).sendEvents)
+	w, err := c.newWatchStream(i)
+	if err != nil {
+		return err
 	}
-	if glob := borrowString(c.call.Path); from == 0 && !c.seesAll(glob) {
-		from = c.srv.durable.FirstChange(glob)
+	if w.request.From == 0 && !c.seesAll(w.request.Glob.String()) {
+		w.request.From = c.srv.durable.FirstChange(w.request.Glob.String())
 	}
-	if c.savesTree.Load() {
-		c.cfg.Store.Hold(max(from-1, 0))
-		return c.startWatch(i, from, (*watchStream).sendToJournal)
+	if c.savesTree.Load() && w.request.Until == 0 {
+		return w.startJournalFeed()
 	}
-	return c.startWatch(i, from, (*watchStream).sendEvents)
+	return w.start((*watchStream).sendEvents)
 }
 
 func (c *conn) serveWait(i int32) error {
 	if err := c.checkPathAndRev(); err != nil {
 		return err
 	}
-	if c.call.Place > 0 {
-		if g, err := c.compileGlob(i); err == nil && g.String() == g.Dir()+"/*" {
-			return c.serveTurn(i, g, c.call.Place)
-		}
+	w, err := c.newWatchStream(i)
+	if err != nil {
+		return err
 	}
-	return c.startWatch(i, max(c.call.Rev, 1), (*watchStream).sendFirstEvent)
+	if g := w.request.Glob; c.call.Place > 0 && g.String() == g.Dir()+"/*" {
+		return c.serveTurn(i, g, c.call.Place)
+	}
+	return w.startWait()
 }
 
-// serveTurn answers a WAIT for a place in a lock's queue when that place holds the lock, or is gone. A
-// place that the user may not read counts as gone. The answer grants nothing: the client then reads the
-// queue.
-func (c *conn) serveTurn(i int32, queue store.Glob, token int64) error {
-	st, user := c.cfg.Store, c.who.User()
-	if !user.MaySearch(queue) {
-		return rights.ErrDenied
-	}
-	return c.startStream(i, func(ctx context.Context) error {
-		err := st.Await(ctx, token)
-		found := lockqueue.LatestUpTo(st.View(), queue.Dir(), token, 1)
-		if err == nil && len(found) > 0 && found[0].Token == token {
-			if mayRead, _ := user.May(rights.Read, found[0].Path); mayRead {
-				err = c.srv.lockWaiters.Await(ctx, st, queue.Dir(), found[0])
-			}
-		}
-		if err == nil {
-			c.awaitFinish(i, &reply{flags: valid | done, rev: st.View().Applied()})
-		}
+// serveFollow serves a watch whose first response says where it begins. Without a revision, it begins after a
+// linearizable read, so the client needs no request before it.
+func (c *conn) serveFollow(i int32) error {
+	w, err := c.newWatchStream(i)
+	if err != nil {
 		return err
+	}
+	w.request.OneFile, w.parsed = false, c.call.Instances
+	if c.call.Limit == 1 {
+		return w.startWait()
+	}
+	c.srv.durable.NoteSeen()
+	w.syncsFirst = w.request.From == 0
+	return w.start(func(w *watchStream, ctx context.Context) error {
+		if !w.awaitSend(w.index, &reply{flags: valid, rev: w.request.From - 1}) {
+			return context.Canceled
+		}
+		w.pc.Flush()
+		return w.sendEvents(ctx)
 	})
 }
 
-// watchStream serves a WATCH or WAIT. It is a visible.Receiver.
+// watchStream serves a WATCH, WAIT or FOLLOW. It is a visible.Receiver.
 type watchStream struct {
 	*conn
 	index   int32 // the request's index in conn.requests
+	request api.WatchRequest
 	watch   *store.Watch
 	changes *visible.Changes // the watch's changes that the client's permissions let it see
-	ends    bool             // the stream ends after revision until
-	until   int64
-	sent    int64 // changes sent, but not added to Counts.Events yet
+	sent    int64            // changes sent, but not added to Counts.Events yet
 
-	previous   bool // each change includes the version that it replaced
-	sameRights bool // the stream ends when the user's read permissions change
+	syncsFirst bool // the watch begins after a linearizable read of the revision
+	parsed     bool // each change has the fields of an instance
 
 	turn *moveTurn // nil unless the client follows the list of nodes with this watch
 }
 
-// startWatch serves a stream from a watch of the request's glob. A watch with an end revision is opened
-// only after the store has applied that revision. So the stream is complete as soon as the watch has no
-// more changes.
-func (c *conn) startWatch(i int32, from int64, serve func(*watchStream, context.Context) error) error {
+// newWatchStream decodes the current request, which has index i.
+func (c *conn) newWatchStream(i int32) (*watchStream, error) {
 	g, err := c.compileGlob(i)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	who := c.who
-	if !who.User().MaySearch(g) {
+	r := api.WatchRequest{Who: c.who, Glob: g, OneFile: true, From: c.call.Rev, Previous: c.call.Previous}
+	if c.call.All(proto.HasUntil) {
+		if r.From, r.Until = max(r.From, 1), c.call.Until; r.Until < 1 {
+			r.From, r.Until = 2, 1 // an empty range
+		}
+	}
+	return &watchStream{conn: c, index: i, request: r}, nil
+}
+
+// startWait serves a request that ends with its first change.
+func (w *watchStream) startWait() error {
+	r := &w.request
+	r.From, r.Until, r.OneChange = max(r.From, 1), 0, true
+	return w.start((*watchStream).sendFirstEvent)
+}
+
+// start serves the stream. A watch with an end revision is opened only after the store has applied that
+// revision. So the stream is complete as soon as the watch has no more changes.
+func (w *watchStream) start(serve func(*watchStream, context.Context) error) error {
+	isLater := w.request.Until > 0 || w.syncsFirst
+	if !w.request.Who.User().MaySearch(w.request.Glob) {
 		return rights.ErrDenied
 	}
-
-	w := &watchStream{conn: c, index: i, until: c.call.Until, previous: c.call.Previous}
-	w.sameRights = c.call.Verb == proto.Request_WATCH && c.call.SameRights
-	if w.ends = c.call.Verb == proto.Request_WATCH && c.call.All(proto.HasUntil); w.ends {
-		return c.startStream(i, func(ctx context.Context) error {
-			if err := c.cfg.Store.Await(ctx, w.until); err != nil {
-				return err
-			}
-			if err := w.open(g, from, who); err != nil {
-				return err
-			}
-			defer w.closeWatch()
-			return serve(w, ctx)
-		})
-	}
-
-	if err := w.open(g, from, who); err != nil {
-		return err
-	}
-	c.mu.Lock()
-	c.requests.all[i].watch = w.changes
-	c.mu.Unlock()
-	isOfAll := c.call.Verb == proto.Request_WATCH && g.String() == "/**"
-	followsNodes := c.call.Verb == proto.Request_WATCH && g.String() == addrGlob
-	err = c.startStream(i, func(ctx context.Context) error {
-		defer w.closeWatch()
-		if followsNodes {
-			w.turn = &moveTurn{conn: c, isDue: make(chan struct{}, 1)}
-			c.srv.limits.HandOver.AddNodeWatch(w.turn)
-			defer c.srv.limits.HandOver.Remove(w.turn)
+	if !isLater {
+		if err := w.open(); err != nil {
+			return err
 		}
-		if isOfAll {
-			c.watchesAll.Add(1)
-			defer c.watchesAll.Add(-1)
+	}
+	err := w.startStream(w.index, func(ctx context.Context) error {
+		if isLater {
+			if err := w.openLater(ctx); err != nil {
+				return err
+			}
+		}
+		defer w.closeWatch()
+		if r := &w.request; r.Until == 0 && !r.OneChange {
+			defer w.enrolForHandOver()()
+			if r.Glob.String() == "/**" {
+				w.watchesAll.Add(1)
+				defer w.watchesAll.Add(-1)
+			}
 		}
 		return serve(w, ctx)
 	})
-	if err != nil {
+	if err != nil && !isLater {
 		w.watch.Close()
 	}
 	return err
 }
 
-// open begins the watch.
-func (w *watchStream) open(g store.Glob, from int64, who *rights.Login) (err error) {
-	first := cmp.Or(from, w.cfg.Store.View().Applied()+1)
-	if w.ends {
-		w.watch, err = api.WatchUntil(w.cfg.Store, g, from, w.until)
-	} else {
-		w.watch, err = api.Watch(w.cfg.Store, g, from)
+// openLater begins the watch once the store has reached its end revision, or is up to date.
+func (w *watchStream) openLater(ctx context.Context) error {
+	if err := w.cfg.Store.Await(ctx, w.request.Until); err != nil {
+		return err
 	}
+	if w.syncsFirst {
+		if err := w.cfg.Node.Sync(ctx); err != nil {
+			return err
+		}
+		w.request.From = w.cfg.Store.View().Applied() + 1
+	}
+	return w.open()
+}
+
+// open begins the watch.
+func (w *watchStream) open() error {
+	opened, err := api.OpenWatch(w.cfg.Store, w.request)
 	if err != nil {
 		return err
 	}
-	if w.previous {
-		w.watch.IncludePrevious()
+	w.watch, w.changes = opened.Watch, opened.Changes
+	if w.request.Until == 0 {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.requests.all[w.index].watch = w.changes
 	}
-	w.changes = visible.NewChanges(w.watch, g, who)
-	if w.sameRights {
-		if err = w.changes.EndWithRights(w.cfg.Store, first); err != nil {
-			w.watch.Close()
-		}
-	}
-	return err
+	return nil
 }
 
 // closeWatch ends the watch, whose last changes may be unsent.
@@ -183,7 +186,8 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 			return err
 		}
 		w.sent++
-		if r := watchReply(ev); !w.awaitSend(w.index, &r) {
+		r := watchReply(ev)
+		if w.addInstance(&r, ev); !w.awaitSend(w.index, &r) {
 			return context.Canceled
 		}
 	}
@@ -196,14 +200,22 @@ func (w *watchStream) sendFirstEvent(ctx context.Context) error {
 		return err
 	}
 	r := eventReply(ev)
+	w.addInstance(&r, ev)
 	w.cfg.Counts.Events.Add(1)
 	w.awaitFinish(w.index, &r)
 	return nil
 }
 
+// addInstance adds the fields of an instance to the response for ev, if the client has asked for them.
+func (w *watchStream) addInstance(r *reply, ev *store.Event) {
+	if w.parsed && !ev.Del {
+		r.instance = api.InstanceOf(ev.Value)
+	}
+}
+
 // AwaitShown implements visible.Receiver. It returns io.EOF for a change after the end of the stream.
 func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
-	if w.ends && ev.Seqn > w.until {
+	if until := w.request.Until; until > 0 && ev.Seqn > until {
 		return io.EOF
 	}
 	return w.awaitShown(ctx, ev.Path, ev.Seqn)
@@ -232,7 +244,7 @@ func (w *watchStream) Flush() error {
 // history.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	switch {
-	case !w.ends:
+	case w.request.Until == 0:
 		return nil, nil
 	case w.watch.Quiet():
 		return nil, io.EOF
@@ -257,25 +269,4 @@ func watchReply(e *store.Event) reply {
 		r.flags |= more
 	}
 	return r
-}
-
-// serveProgress answers with a revision up to which this connection's watches have sent all
-// changes, and with the tags of the watches for which that is not known at the moment. So a client
-// whose watch has been quiet for long can continue at another node, whose history may begin later
-// than the last change. The response also has the milliseconds of Server.Spread.
-func (c *conn) serveProgress(i int32) error {
-	spread := int32(c.scratch.failover.spread().Milliseconds())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// Read the revision before examining the watches below. Otherwise it could cover a change that a
-	// watch has not sent yet.
-	r := reply{flags: valid | done, rev: c.cfg.Store.Offered()}
-	r.length, r.hasLen = spread, spread > 0
-	for k := range c.requests.all {
-		if s := &c.requests.all[k]; s.watch != nil && s.linked && !s.watch.Quiet() {
-			r.value = binary.AppendUvarint(r.value, uint64(uint32(s.tag)))
-		}
-	}
-	c.finishLocked(i, &r)
-	return nil
 }

@@ -109,30 +109,57 @@ func (c *conn) propose(i int32, steps []store.Step, buffer []byte) error {
 	}
 	w := api.Write{
 		Who: c.who, Author: c.author, ID: id, Reason: borrowString(c.call.Reason), ToDisk: c.call.Durable,
-		Renewed: c.renewed, Buffer: buffer,
+		Renewed: c.renewed, Buffer: buffer, Holder: c.call.Holder, NoticesDeletions: c.call.Verb == proto.Request_COMMIT,
 	}
-	if c.call.Verb == proto.Request_TXN {
+	if hasSteps(c.call.Verb) {
 		w.NumbersSteps, w.Tag = true, c.call.CommandTag
 	}
-	p, open, err := w.Prepare(c.cfg.Node, c.cfg.Store.View(), steps)
+	countsDeleted := c.call.Full && w.NumbersSteps
+	if w.NeedsSync(c.cfg.Store.View(), steps) {
+		c.holdWrite(newHeldWrite(i, c.call.Verb, w, steps, countsDeleted), c.frameBytes)
+		return nil
+	}
+
+	p, err := c.prepare(i, &w, steps, countsDeleted)
 	if cap(w.Buffer) <= keptFields {
 		c.fields = w.Buffer
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return errorOfVerb(c.call.Verb, err)
-	}
-	if p.Renews {
+	case p.Renews:
 		c.renewed = time.Now()
+	case c.holdsWrites():
+		c.holdWrite(heldWrite{index: i, proposal: p}, 0)
+		return nil
+	}
+	c.proposals = append(c.proposals, p)
+	return nil
+}
+
+// hasSteps reports whether the requests of a verb are transactions.
+func hasSteps(verb proto.Request_Verb) bool {
+	return verb == proto.Request_TXN || verb == proto.Request_COMMIT
+}
+
+// prepare returns the proposal for request i, and keeps what its answer needs.
+func (c *conn) prepare(i int32, w *api.Write, steps []store.Step, countsDeleted bool) (api.Proposal, error) {
+	steps, err := w.Plan(c.cfg.Store, steps)
+	if err != nil {
+		return api.Proposal{}, err
+	}
+	p, open, err := w.Prepare(c.cfg.Node, c.cfg.Store.View(), steps)
+	if err != nil {
+		return p, err
 	}
 
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.requests.setMutation(i, p.Mutation)
 	s := &c.requests.all[i]
-	s.write, s.countsDeleted = open, c.call.Full && w.NumbersSteps
-	c.mu.Unlock()
+	s.write, s.countsDeleted = open, countsDeleted
 	p.Tag, p.To = uint64(i), c
-	c.proposals = append(c.proposals, p)
-	return nil
+	return p, nil
 }
 
 // Complete answers a write.
@@ -148,7 +175,7 @@ func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, t
 	i := int32(tag)
 	s := &c.requests.all[i]
 	o := s.write.Settle(c.cfg.Store, s.mutation, seqn, err)
-	s.recorded, s.reasonKept = o.Recorded, o.ReasonKept
+	s.recorded, s.reasonKept, s.lockWait = o.Recorded, o.ReasonKept, o.LockWait
 	switch {
 	case o.Err != nil && api.IsRefusal(o.Err):
 		o.Err = &refusal{errorOfVerb(s.verb, o.Err), o.RefusedPath, o.IsDryRun}
@@ -173,7 +200,7 @@ func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, t
 // steps.
 func errorOfVerb(verb proto.Request_Verb, err error) error {
 	switch verb {
-	case proto.Request_CHECKIN:
+	case proto.Request_CHECKIN, proto.Request_DEL:
 		return api.WithoutStep(err)
 	case proto.Request_ESET:
 		return api.EphemeralError(err, 0)

@@ -50,9 +50,7 @@ func (rq *request) serveChanges() error {
 	}
 	search := newTextSearch(q, limit)
 	if q.flag("journal") {
-		if kindIn(rq.visible(rq.cfg.Store.View()), glob) == store.Dir {
-			glob = globBelow(glob)
-		}
+		glob = glob.AndBelow()
 		wanted := past.LogQuery{Path: glob.String(), LogFilter: proto.LogFilter{Clients: ofClients, Skip: skip}}
 		keeps := func(path string) bool { return glob.Match(path) && !except.Match(path) }
 		local := q.flag("local")
@@ -65,11 +63,13 @@ func (rq *request) serveChanges() error {
 		step := past.LogStep{Changes: search.candidates(), Splits: splits, Time: past.LogPause, Keeps: keeps}
 		return rq.serveJournal(wanted, before, step, search)
 	}
-	v, err := rq.viewOfGlob(q, &glob)
+	present := glob
+	v, err := rq.viewOfGlob(q, &present)
 	if err != nil {
 		return err
 	}
 
+	glob = glob.AndBelow() // the path may have been a directory earlier
 	part := store.LogSearch{
 		Glob: glob, But: except, Before: cmp.Or(before, v.Applied()+1), Skip: skip,
 		Limit: search.candidates(), Look: maxScan, Splits: splits,

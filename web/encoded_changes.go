@@ -5,6 +5,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
@@ -32,6 +33,7 @@ type changeKey struct {
 	value, fields *byte
 	size          int
 	del           bool
+	parsed        bool // the JSON has the fields of an instance
 	more          bool // Event.More, which depends on the watch's glob and permissions
 }
 
@@ -41,15 +43,19 @@ type encodedChange struct {
 	err  error
 }
 
-// encode returns the JSON of a change, which must not be modified.
-func (e *encodedChanges) encode(ev *store.Event) ([]byte, error) {
+// encode returns the JSON of a change, which must not be modified. With parsed, it has the fields of an
+// instance.
+func (e *encodedChanges) encode(ev *store.Event, parsed bool) ([]byte, error) {
 	entry := e.entryOf(changeKey{
-		ev.Seqn, ev.Path, unsafe.SliceData(ev.Value), unsafe.SliceData(ev.Fields), len(ev.Value), ev.Del, ev.More,
+		ev.Seqn, ev.Path, unsafe.SliceData(ev.Value), unsafe.SliceData(ev.Fields), len(ev.Value), ev.Del, parsed, ev.More,
 	})
 	entry.once.Do(func() { // Encode without the mutex, so that a large value delays no other change.
 		c := change{Path: ev.Path, Rev: ev.Seqn, More: ev.More, JSON: origin.ToJSON(ev.Fields)}
 		if !ev.Del {
 			c.wholeValue = newWholeValue(ev.Value)
+			if parsed {
+				c.Instance = api.InstanceOf(ev.Value)
+			}
 		}
 		entry.json, entry.err = json.Marshal(c)
 

@@ -29,7 +29,7 @@ import (
 func TestChangeIsEncodedOnce(t *testing.T) {
 	var e encodedChanges
 	encode := func(ev store.Event) []byte {
-		data, err := e.encode(&ev)
+		data, err := e.encode(&ev, false)
 		assert.Equal(t, nil, err)
 		return data
 	}

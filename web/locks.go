@@ -166,8 +166,10 @@ func (rq *request) isSaved(rev int64, waitEnds time.Time) bool {
 	return rq.durable.Await(ctx, rq.durable.LastChange(rev)) == nil
 }
 
-// parseLock is like parseFile, but refuses the path /, which cannot be a lock.
+// parseLock is like parseFile, but refuses the path /, which cannot be a lock. A request about a lock names its
+// own session, so its writes are those of the holder.
 func (rq *request) parseLock(known ...string) (path string, q *query) {
+	rq.write.Holder = proto.Request_SELF_HOLDS
 	if path, q = rq.parseFile(known...); path == "/" {
 		q.err = badRequest("name the lock, as in /v1/locks/jobs/backup")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/text/quantity"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -39,6 +40,8 @@ func (rq *request) parseQuery(known ...string) *query {
 	reads := method == http.MethodGet || method == http.MethodHead
 	for name, given := range values {
 		switch isKnown := slices.Contains(known, name); {
+		case name == "api":
+			q.checkAPILevel()
 		case !isKnown && name == "rev" && (method == http.MethodPut || method == http.MethodDelete):
 			q.fail("unknown parameter %q; the revision of a write is in the header If-Match", name)
 		case !isKnown:
@@ -50,6 +53,20 @@ func (rq *request) parseQuery(known ...string) *query {
 		}
 	}
 	return q
+}
+
+// apiLevel is the highest value of the parameter api, which every route takes. A client sends it with a request
+// that relies on a rule of that level, so that a node without the rule refuses the request.
+const apiLevel = 2
+
+// checkAPILevel fails if the request needs a newer node.
+func (q *query) checkAPILevel() {
+	if level := q.number("api"); level > apiLevel {
+		q.err = cmp.Or(q.err, api.WithReason(proto.ReasonOldNodes, &api.Problem{
+			Code: proto.Response_OTHER, Status: http.StatusNotImplemented,
+			Detail: fmt.Sprintf("the request needs api=%d, and this node has %d: upgrade the nodes first", level, apiLevel),
+		}))
+	}
 }
 
 // parseFile is parseQuery for a URL that ends with the path of a file. An invalid path is the first

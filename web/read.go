@@ -124,22 +124,27 @@ type wholeFile struct {
 	Path string `json:"path"`
 	Rev  int64  `json:"rev"`
 	wholeValue
+	Instance *proto.Instance `json:"instance,omitempty"`
 	origin.JSON
 }
 
 // serveWalk serves files in the order of the verb WALK. It sends only the beginning of each value,
-// unless the URL parameter "values" asks for whole values.
+// unless the URL parameter "values" asks for whole values, or "instances" for these and their fields.
 func (rq *request) serveWalk() error {
-	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values")
+	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values", "instances")
 	search := store.Search{Glob: q.glob(), After: q.values.Get("after")}
-	limit, whole := q.limit(maxWalk), q.flag("values")
+	limit, whole, parsed := q.limit(maxWalk), q.flag("values"), q.flag("instances")
 	v, err := rq.viewOfGlob(q, &search.Glob)
 	if err != nil {
 		return err
 	}
-	if whole {
+	if whole || parsed {
 		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {
-			return wholeFile{f.Path, f.Rev, newWholeValue(f.Value), origin.ToJSON(f.Fields)}, len(f.Value)
+			found := wholeFile{Path: f.Path, Rev: f.Rev, wholeValue: newWholeValue(f.Value), JSON: origin.ToJSON(f.Fields)}
+			if parsed {
+				found.Instance = api.InstanceOf(f.Value)
+			}
+			return found, len(f.Value)
 		}))
 	}
 

@@ -26,6 +26,8 @@ type request struct {
 	write api.Write // what the client has sent with its write, except for the steps
 	waits bool      // the request counts among its client's watches
 
+	lockWait time.Duration // of the latest write: see api.Outcome.LockWait
+
 	globBytes int // the memory of the globs that the request watches
 
 	hasBegun bool // hasLeft has sent the beginning of the answer

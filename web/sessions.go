@@ -14,7 +14,6 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -54,6 +53,7 @@ func patienceFor(sessions int, lease time.Duration) time.Duration {
 func (rq *request) beginSession() error {
 	q := rq.parseQuery("lease", "label", "id", "stamp")
 	rq.parseWriteID(q)
+	rq.parseHolder(q)
 	lease, label := time.Duration(min(q.number("lease"), 1e9))*time.Second, q.values.Get("label")
 	switch {
 	case q.err != nil:
@@ -187,8 +187,8 @@ var errSessionChanged = newError(http.StatusPreconditionFailed, proto.Response_R
 // there is no such session. With the parameter place, it requires that this file has the revision token.
 // With the parameter version, it requires that GET /v1/sessions would still list the session with that version.
 func (rq *request) endSession() error {
-	name, q := rq.parseSession("id", "stamp", "revoke", "place", "token", "version")
-	revokes, place, token := q.flag("revoke"), q.values.Get("place"), q.number("token")
+	name, q := rq.parseSession("id", "stamp", "revoke", "now", "place", "token", "version")
+	place, token := q.values.Get("place"), q.number("token")
 	if (place == "") != (token == 0) {
 		q.fail("the parameters place and token go together")
 	}
@@ -200,17 +200,13 @@ func (rq *request) endSession() error {
 	if place != "" {
 		steps = append(steps, store.Step{Kind: store.Check, Path: place, Rev: token})
 	}
-	if version := q.values.Get("version"); revokes || version != "" {
+	if version := q.values.Get("version"); version != "" {
 		v, err := rq.stateBeforeWrite()
-		if err == nil && version != "" {
+		if err == nil {
 			err = rq.checkVersion(v, name, version)
 		}
 		if err != nil {
 			return err
-		}
-		if revokes && hasSession(v, name) {
-			_, leaseRev := v.Stat(ctl.SessionLease(name))
-			steps = append(steps, lockqueue.Revocation{Session: name, Lease: api.LeaseOf(v, name), LeaseRev: leaseRev}.Step())
 		}
 	}
 	rev, err := rq.commitSteps(steps, false)
@@ -225,7 +221,7 @@ func (rq *request) endSession() error {
 	}); err != nil {
 		return err
 	}
-	return rq.send(written{Rev: rev})
+	return rq.sendCommitted("", rev)
 }
 
 // parseSession returns the session that a URL names. known lists the allowed parameters. It also reads
@@ -233,6 +229,7 @@ func (rq *request) endSession() error {
 func (rq *request) parseSession(known ...string) (name string, q *query) {
 	name, q = rq.r.PathValue("session"), rq.parseQuery(known...)
 	rq.parseWriteID(q)
+	rq.parseHolder(q)
 	q.err = cmp.Or(api.CheckSession(name), q.err)
 	return name, q
 }

@@ -235,11 +235,7 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 		st.meter.Watches.Add(1)
 		defer st.meter.Watches.Add(-1)
 	}
-	spec := w.spec
-	if spec.after.isOfDir {
-		spec.glob = globBelow(spec.glob)
-	}
-	changes, release, err := st.openWatch(ctx, st.who, spec)
+	changes, release, err := st.openWatch(ctx, st.who, w.spec)
 	if err != nil {
 		return err
 	}
@@ -247,7 +243,11 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 	defer w.Keep(store.Kept{})
 
 	st.mu.Lock()
-	w.changes = changes
+	if w.changes = changes; w.spec.isNew {
+		w.addIndex()
+		st.out.addPosition(w.sent)
+		_ = st.out.flush() // If this write fails, Receive returns the error when it next flushes.
+	}
 	st.mu.Unlock()
 	for {
 		ev, err := changes.Receive(ctx, w, takeMax)
@@ -264,7 +264,7 @@ func (w *sharedWatch) addChange(ev *store.Event) {
 	defer st.mu.Unlock()
 	w.sent.moveTo(positionAfter(ev, w.changes))
 	w.addIndex()
-	st.encodeChange(&st.out, ev, w.sent, w.index)
+	st.encodeChange(&st.out, ev, w.sent, w.index, w.spec.parsed)
 }
 
 func (w *sharedWatch) sendEnd(why error) error {

@@ -31,8 +31,10 @@ type step struct {
 
 // serveTxn serves a transaction.
 func (rq *request) serveTxn() error {
-	q := rq.parseQuery("durable", "id", "stamp")
+	q := rq.parseQuery("durable", "id", "stamp", "now", "revoke")
+	rq.write.NoticesDeletions = true
 	rq.parseWriteID(q)
+	rq.parseHolder(q)
 	rq.parseReason(q)
 	toDisk := q.flag("durable")
 	if q.err != nil {
@@ -66,7 +68,7 @@ func (rq *request) serveTxn() error {
 	if err != nil {
 		return err
 	}
-	return rq.send(written{Rev: rev})
+	return rq.sendCommitted("", rev)
 }
 
 // maxNote is the maximum length in bytes of the note that a client attaches to a change. The note, the

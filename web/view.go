@@ -28,21 +28,22 @@ func (rq *request) viewOfPath(q *query, path string) (visible.View, error) {
 	return rq.selectView(q, path, func(v visible.View) error { return v.CheckPath(path) })
 }
 
+// directoryHeader says that a glob is the path of a directory at present.
+const directoryHeader = "Doozer-Directory"
+
 // viewOfGlob returns the state of the store that the URL parameters select, for a request about the
 // files that match g: see selectView. The answer can be large, so viewOfGlob also waits for a permit
 // from acquireList. Searches in the view end as those of request.searched do.
 //
 // If *g is the path of a directory in that state, viewOfGlob replaces it by the glob of the files below.
 func (rq *request) viewOfGlob(q *query, g *store.Glob) (visible.View, error) {
-	check := func(v visible.View) error { return v.CheckGlob(*g) }
-	v, err := rq.selectView(q, g.String(), check)
-	if err == nil && kindIn(v, *g) == store.Dir {
-		rq.w.Header().Set(directoryHeader, "1")
-		*g = globBelow(*g)
-		v, err = rq.selectView(q, g.String(), check) // the state now has to be durable for these files
-	}
+	v, err := rq.selectView(q, g.String(), func(v visible.View) error { return v.CheckGlob(*g) })
 	if err != nil {
 		return v, err
+	}
+	if below := v.Resolve(*g); below.String() != g.String() {
+		rq.w.Header().Set(directoryHeader, "1")
+		*g = below
 	}
 	return rq.endingWithClient(v), rq.acquireList()
 }

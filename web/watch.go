@@ -16,15 +16,16 @@ import (
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
 // serveWatch serves all changes after the last one that the client has received, or else from a
 // given revision on, or from now on.
 func (rq *request) serveWatch() error {
-	q := rq.parseQuery("glob", "rev", "page")
+	q := rq.parseQuery("glob", "rev", "page", "instances")
 	q.flag("page") // Only validate the parameter, which isMonitoring has already used.
-	glob, rev := q.glob(), q.number("rev")
+	glob, rev, parsed := q.glob(), q.number("rev"), q.flag("instances")
 	if q.err != nil {
 		return q.err
 	}
@@ -57,8 +58,8 @@ func (rq *request) serveWatch() error {
 		return rq.acceptWatch(check)
 	}
 	w := &watchStream{Server: rq.Server, memory: rq.place.Holder, changes: changes, sent: spec.after, period: period}
-	w.client = rq.balanced()
-	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !spec.glob.MatchesStatusFiles()
+	w.client, w.parsed = rq.balanced(), parsed
+	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !spec.glob.AndBelow().MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
 	return rq.serveDetached(w.run, release)
 }
@@ -136,17 +137,17 @@ func (rq *request) watchStart(glob store.Glob, rev int64) (watchPosition, error)
 	if lastID := rq.r.Header.Get("Last-Event-ID"); lastID != "" {
 		return parsePosition(lastID)
 	}
-	first := cmp.Or(rev, rq.durable.FirstChange(glob.String()), rq.cfg.Store.View().Applied()+1)
-	return watchPosition{rev: first - 1}, nil
+	return rq.positionBefore(glob, rev), nil
+}
+
+// positionBefore returns the position of a new watch that begins at revision rev, or now if that is 0.
+func (s *Server) positionBefore(glob store.Glob, rev int64) watchPosition {
+	return watchPosition{rev: cmp.Or(rev, s.durable.FirstChange(glob.String()), s.cfg.Store.View().Applied()+1) - 1}
 }
 
 // seenHeader has the revision of the latest change that the client of a watch has received. An
 // event's id can be higher, since heartbeats advance it.
 const seenHeader = "Doozer-Seen"
-
-// untilHeader, with the value "rights-change", asks that a watch ends when the user's permission to read
-// the watched files changes.
-const untilHeader = "Doozer-Until"
 
 // readWatchSpec completes a watch from the headers. Without seenHeader, the client may have
 // received any change before the position where the watch begins.
@@ -156,11 +157,10 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 		return watchSpec{}, err
 	}
 	spec := watchSpec{glob: glob, after: after, seen: after.lastRev()}
-	if after.isOfDir || rq.r.Header.Get("Last-Event-ID") == "" && rq.isOfDirectory(spec) {
-		spec.glob = globBelow(glob)
-		spec.after, _ = rq.watchStart(spec.glob, rev) // the same header has just been valid
-		spec.after.isOfDir, spec.seen = true, spec.after.lastRev()
+	if below := rq.visible(rq.cfg.Store.View()).Resolve(glob); below.String() != glob.String() {
+		spec.after.isOfDir = true
 	}
+	rq.keep(store.Kept{})
 	if text := rq.r.Header.Get(seenHeader); text != "" {
 		seen, err := strconv.ParseUint(text, 10, 63)
 		if err != nil {
@@ -168,8 +168,7 @@ func (rq *request) readWatchSpec(glob store.Glob, rev int64) (watchSpec, error) 
 		}
 		spec.seen = int64(seen)
 	}
-	spec.endsWithRights, err = parseUntil(untilHeader, rq.r.Header.Get(untilHeader))
-	return spec, err
+	return spec, nil
 }
 
 // watchStream sends the changes of a watch that the client may see, one event for each. It omits no
@@ -181,6 +180,7 @@ type watchStream struct {
 	out     frames
 	client  *balance.Client
 	memory  *api.Holder
+	parsed  bool // each change has the fields of an instance
 
 	period time.Duration // the time between two heartbeats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
@@ -201,7 +201,8 @@ type change struct {
 	Path string `json:"path"`
 	Rev  int64  `json:"rev"`
 	wholeValue
-	More bool `json:"more,omitempty"` // more changes of this revision follow
+	Instance *proto.Instance `json:"instance,omitempty"`
+	More     bool            `json:"more,omitempty"` // more changes of this revision follow
 	origin.JSON
 }
 
@@ -244,7 +245,7 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 
 func (w *watchStream) addChange(ev *store.Event) {
 	w.sent.moveTo(positionAfter(ev, w.changes))
-	w.encodeChange(&w.out, ev, w.sent, noIndex)
+	w.encodeChange(&w.out, ev, w.sent, noIndex, w.parsed)
 }
 
 // moveTo advances the position of a watch.
@@ -264,12 +265,12 @@ func positionAfter(ev *store.Event, from *visible.Changes) watchPosition {
 }
 
 // encodeChange adds the event of a change to a stream.
-func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, index int) {
+func (s *Server) encodeChange(out *frames, ev *store.Event, id watchPosition, index int, parsed bool) {
 	kind := "set"
 	if ev.Del {
 		kind = "del"
 	}
-	data, err := s.encoded.encode(ev)
+	data, err := s.encoded.encode(ev, parsed)
 	out.err = cmp.Or(out.err, err)
 	out.addChange(kind, id, index, data)
 }
@@ -371,8 +372,8 @@ type watchPosition struct {
 	part  int
 	rules int64
 
-	// isOfDir says that the watch names a directory, which may be empty by the time that the watch
-	// continues. The id then ends with a slash.
+	// isOfDir says that the watch has begun on a directory. The id then ends with a slash. Only a node of release
+	// 1.11.0 needs that: during a roll, it would otherwise resume the watch as that of one file.
 	isOfDir bool
 }
 
@@ -423,16 +424,8 @@ type watchSpec struct {
 	after watchPosition
 	seen  int64 // the latest change that the client has; no watch continues if a recovery dropped it
 
-	endsWithRights bool
-}
-
-// parseUntil reports whether text, the value of the header or JSON key name, asks that a watch ends when
-// the user's permissions change.
-func parseUntil(name, text string) (endsWithRights bool, err error) {
-	if text != "" && text != "rights-change" {
-		return false, badRequest("%s is %.40q, and can only be rights-change", name, text)
-	}
-	return text != "", nil
+	parsed bool // each change has the fields of an instance
+	isNew  bool // the client has sent no position, and needs to learn it
 }
 
 // openWatch begins a watch. It waits some seconds for a position that this node has not reached.
@@ -451,19 +444,12 @@ func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpe
 	}
 
 	first := spec.after.rev + 1
-	watch, err := api.Watch(s.cfg.Store, spec.glob, first)
+	w, err := api.OpenWatch(s.cfg.Store, api.WatchRequest{Who: who, Glob: spec.glob, From: first})
 	if err != nil {
 		return nil, nil, err
 	}
-	changes = visible.NewChanges(watch, spec.glob, who)
-	changes.SkipReceived(first, spec.after.part, s.userAt(who, spec.after))
-	if spec.endsWithRights {
-		if err := changes.EndWithRights(s.cfg.Store, first); err != nil {
-			watch.Close()
-			return nil, nil, err
-		}
-	}
-	return changes, watch.Close, nil
+	w.SkipReceived(first, spec.after.part, s.userAt(who, spec.after))
+	return w.Changes, w.Close, nil
 }
 
 // userAt returns the permissions that the user had when a watch reached position p, or the current

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -39,6 +38,9 @@ func (rq *request) serveWatches() error {
 		period: period, wake: make(chan struct{}, 1),
 	}
 	for i, spec := range specs {
+		if spec.isNew {
+			spec.after = rq.positionBefore(spec.glob, 0)
+		}
 		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})
 		rq.globBytes += spec.glob.Size()
 	}
@@ -70,21 +72,20 @@ func parseWatches(body []byte) (specs []watchSpec, err error) {
 }
 
 func parseWatch(object []byte) (spec watchSpec, err error) {
-	var glob, after, until string
-	keys := map[string]any{"glob": &glob, "after": &after, "seen": &spec.seen, "until": &until}
+	var glob, until string // every watch ends when its user's permissions change, so until has no effect
+	var after *string
+	keys := map[string]any{"glob": &glob, "after": &after, "seen": &spec.seen, "until": &until, "instances": &spec.parsed}
 	if err := strictjson.Read(object, keys); err != nil {
 		return spec, err
 	}
 	if spec.seen < 0 {
 		return spec, fmt.Errorf("the parameter seen is %d, which is not a revision", spec.seen)
 	}
-	spec.after, err = parsePosition(after)
-	if err != nil {
-		return spec, fmt.Errorf("the parameter after is %.40q, which is neither a revision nor the id of an event", after)
+	if spec.isNew = after == nil; !spec.isNew {
+		if spec.after, err = parsePosition(*after); err != nil {
+			return spec, fmt.Errorf("the parameter after is %.40q, which is neither a revision nor the id of an event", *after)
+		}
 	}
-
-	var badGlob error
-	spec.glob, badGlob = store.CompileGlob(glob)
-	spec.endsWithRights, err = parseUntil("until", until)
-	return spec, cmp.Or(badGlob, err)
+	spec.glob, err = store.CompileGlob(glob)
+	return spec, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
@@ -23,11 +24,45 @@ type written struct {
 	Rev  int64  `json:"rev"`
 }
 
+// committed is the answer to a write that can take locks from other programs.
+type committed struct {
+	written
+	LockWaitMS int64 `json:"lock_wait_ms,omitempty"` // see api.Outcome.LockWait
+}
+
+// sendCommitted answers the write that commitSteps has made.
+func (rq *request) sendCommitted(path string, rev int64) error {
+	return rq.send(committed{written{path, rev}, rq.lockWait.Milliseconds()})
+}
+
+// holderHeader, with the value "self", says that the sender holds the sessions and locks of its request.
+const holderHeader = "Doozer-Holder"
+
+// parseHolder reads how the sender relates to the sessions and locks that its write ends: from holderHeader,
+// and from the parameters now and revoke. Errors go to q.
+func (rq *request) parseHolder(q *query) {
+	header, now, revoke := rq.r.Header.Get(holderHeader), q.flag("now"), q.flag("revoke")
+	switch {
+	case header != "" && header != "self":
+		q.fail("the header %s is %.40q, and can only be self", holderHeader, header)
+	case revoke && (now || header != ""):
+		q.fail("revoke=1 gives another program time to stop, so it excludes now=1 and the header %s", holderHeader)
+	case header != "":
+		rq.write.Holder = proto.Request_SELF_HOLDS
+	case now:
+		rq.write.Holder = proto.Request_STOPPED
+	case revoke:
+		rq.write.Holder = proto.Request_RUNS
+	}
+}
+
 // writeFile serves PUT of a file, whose body is the new value, and DELETE of a file, or with the
 // parameter recurse of a directory. Like the verb DEL, a DELETE succeeds if there is none.
 func (rq *request) writeFile() error {
-	path, q := rq.parseFileOrParameter("durable", "session", "ttl", "recurse", "id", "stamp")
+	path, q := rq.parseFileOrParameter("durable", "session", "ttl", "recurse", "id", "stamp", "since", "now", "revoke")
 	rq.parseWriteID(q)
+	rq.parseHolder(q)
+	since := cmp.Or(q.number("since"), store.Clobber)
 	rq.parseReason(q)
 	toDisk, session, lifetime, recurse := q.flag("durable"), q.values.Get("session"), q.lifetime("ttl"),
 		q.flag("recurse")
@@ -44,6 +79,8 @@ func (rq *request) writeFile() error {
 		return badRequest("only a PUT takes a session or a ttl")
 	case session != "" && lifetime > 0:
 		return badRequest("a file has a session or a ttl, not both")
+	case q.values.Has("since") && (since == store.Clobber || recurse || countConditions(rq.r.Header) > 0):
+		return badRequest("since is a revision above 0, for one file, and replaces If-Match and If-None-Match")
 	case recurse:
 		return rq.deleteDir(path, toDisk)
 	}
@@ -57,14 +94,15 @@ func (rq *request) writeFile() error {
 		return err
 	}
 
-	steps := []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: store.Clobber}}
+	rq.write.NoticesDeletions = true
+	steps := []store.Step{{Kind: store.Set, Path: path, Value: value, Rev: since}}
 	switch {
 	case !isPut:
 		steps[0].Kind = store.Del
 	case session != "":
-		steps = api.EphemeralSteps(path, value, store.Clobber, session)
+		steps = api.EphemeralSteps(path, value, since, session)
 	case lifetime > 0:
-		steps = api.LimitedSteps(path, value, store.Clobber, lifetime)
+		steps = api.LimitedSteps(path, value, since, lifetime)
 	}
 	rev, err := rq.commitSteps(append(condition, steps...), toDisk)
 	switch {
@@ -75,7 +113,7 @@ func (rq *request) writeFile() error {
 	case isPut:
 		rq.w.Header().Set("ETag", etagOf(rev))
 	}
-	return rq.send(written{path, rev})
+	return rq.sendCommitted(path, rev)
 }
 
 // deletedDir is the answer to the deletion of a directory.
@@ -177,6 +215,12 @@ func (rq *request) commitDeletion(kind store.StepKind, path string, toDisk bool)
 func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err error) {
 	w := rq.write
 	w.Who, w.Author, w.NumbersSteps, w.ToDisk = rq.who, rq.who.Author(rq.remoteHost()), true, toDisk
+	if err := rq.syncUnless(!w.NeedsSync(rq.cfg.Store.View(), steps)); err != nil {
+		return 0, api.SyncError(err)
+	}
+	if steps, err = w.Plan(rq.cfg.Store, steps); err != nil {
+		return 0, err
+	}
 	p, open, err := w.Prepare(rq.cfg.Node, rq.cfg.Store.View(), steps)
 	if err != nil {
 		return 0, err
@@ -187,7 +231,7 @@ func (rq *request) commitSteps(steps []store.Step, toDisk bool) (rev int64, err 
 	pending := &pendingWrite{Waiter: api.NewWaiter(), ctx: rq.ctx, isTimedHere: p.MayWait == 0}
 	rev, err = pending.commit(rq.cfg.Node, p)
 	o := open.Settle(rq.cfg.Store, p.Mutation, rev, err)
-	rq.refusedPath, rq.isDryRun = o.RefusedPath, o.IsDryRun
+	rq.refusedPath, rq.isDryRun, rq.lockWait = o.RefusedPath, o.IsDryRun, o.LockWait
 	if !w.ID.IsZero() {
 		rq.setFailoverHeaders(rq.w.Header()) // Refresh the revision in stampHeader, since the write may have taken long.
 	}

@@ -7,6 +7,10 @@
 //
 //	what does a node do for its ports?             node.go: Node
 //	how is a write proposed and answered?          write.go: Write
+//	is a file deleted since a write's revision?    compare_and_set.go
+//	does a lock's holder get time to stop?         holders.go
+//	what does a watch cover, and when does it end? watch_open.go: OpenWatch
+//	which fields does an instance have?            instance_fields.go
 //	may another client or watch begin?             limits.go: Limits
 //	how much memory may a user's clients take?     limits_memory.go: Ledger
 //	may a watch cross a recovery?                  watch_start.go: Watch

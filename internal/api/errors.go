@@ -69,6 +69,10 @@ var problems = []struct {
 	{errNotUnlisted, proto.Response_OTHER, proto.ReasonNotUnlisted, ownText, http.StatusConflict}, // it wraps others
 	{services.ErrReplaced, proto.Response_OTHER, proto.ReasonReplaced, ownText, http.StatusConflict},
 	{services.ErrUnusable, proto.Response_OTHER, proto.ReasonUnusable, ownText, http.StatusBadRequest},
+	{errDeleted, proto.Response_REV_MISMATCH, "", detailDeleted, http.StatusPreconditionFailed},
+	{errForgotten, proto.Response_REV_MISMATCH, "", detailForgotten, http.StatusPreconditionFailed},
+	{errSessionChanged, proto.Response_REV_MISMATCH, "", detailSessionChanged, http.StatusPreconditionFailed},
+	{ErrLockHeld, proto.Response_OTHER, proto.ReasonLockHeld, ownText, http.StatusLocked},
 	{store.ErrRevMismatch, proto.Response_REV_MISMATCH, "", "", http.StatusPreconditionFailed},
 	{store.ErrIsDir, proto.Response_ISDIR, "", "", http.StatusConflict},
 	{store.ErrNotDir, proto.Response_NOTDIR, "", "", http.StatusConflict},

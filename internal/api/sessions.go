@@ -43,18 +43,22 @@ func CheckSession(name string) error {
 // SessionSteps returns the transaction that creates a session, if rev is store.Missing, or renews
 // it. A session cannot be created while files of an earlier session with its name are left. With a
 // lease of 0, the new session has the lease of the cluster. A renewed session keeps its lease, and
-// also its label if label is empty.
+// also its label if label is empty. It keeps the record that its holder identifies itself.
 func SessionSteps(v store.View, name string, rev int64, lease time.Duration, label string) []store.Step {
 	path := ctl.Sessions + "/" + name
 	check := store.Step{Kind: store.Check, Path: path, Rev: store.Clobber}
+	var fields []byte
 	if rev == store.Missing {
 		check = store.Step{Kind: store.Check, Path: ctl.Ended + "/" + name}
-	} else if text, _ := v.Get(path); label == "" {
-		label = ctl.ParseSession(string(text)).Label
+	} else if old, ok := v.File(path); ok {
+		label = cmp.Or(label, ctl.ParseSession(string(old.Value)).Label)
+		if identifiesItself(old.Fields) {
+			fields = holderFields
+		}
 	}
 
 	file := ctl.Session{Deadline: time.Now().Add(cmp.Or(lease, LeaseOf(v, name))), Label: label}
-	steps := []store.Step{check, {Kind: store.Set, Path: path, Value: file.Text(), Rev: rev}}
+	steps := []store.Step{check, {Kind: store.Set, Path: path, Value: file.Text(), Rev: rev, Fields: fields}}
 	if rev == store.Missing && lease > 0 {
 		steps = append(steps, store.Step{
 			Kind:  store.Set,

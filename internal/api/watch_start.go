@@ -40,9 +40,9 @@ func Watch(st *store.Store, g store.Glob, from int64) (*store.Watch, error) {
 	return watchHistory(st, g, from, store.MaxRev)
 }
 
-// WatchUntil is Watch for a client that wants no change after the revision until. If no recovery lies
+// watchUntil is Watch for a client that wants no change after the revision until. If no recovery lies
 // between from and until, later recoveries do not prevent the watch.
-func WatchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
+func watchUntil(st *store.Store, g store.Glob, from, until int64) (*store.Watch, error) {
 	if lineage.HistoryOf(st.View()).IsOneCluster(from, until) {
 		return watchHistory(st, g, from, until)
 	}

@@ -64,7 +64,7 @@ func TestWatchWithinAnEarlierCluster(t *testing.T) {
 		{11, 20}: true, {101, 120}: true, {301, 302}: true,
 		{11, 21}: false, {11, 100}: false, {21, 120}: false, {100, 120}: false, {101, 302}: false,
 	} {
-		w, err := WatchUntil(n.store, store.MustCompileGlob("/**"), revs[0], revs[1])
+		w, err := watchUntil(n.store, store.MustCompileGlob("/**"), revs[0], revs[1])
 		assert.Equal(t, ok, err == nil, revs, err)
 		if ok {
 			w.Close()

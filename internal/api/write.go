@@ -13,15 +13,18 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
 
-// A port takes a client's write through four steps:
+// A port takes a client's write through six steps:
 //
 //  1. It decodes the request into steps and a Write.
-//  2. Write.Prepare returns the Proposal, which the port passes to Node.Propose.
-//  3. OpenWrite.Settle turns the node's result into the Outcome for the client.
-//  4. BeginDiskWait says how long the port holds that answer back.
+//  2. If Write.NeedsSync says so, it calls Node.Sync. Later writes of the connection wait meanwhile.
+//  3. Write.Plan adds the steps for a compare-and-set, and for the holders of locks.
+//  4. Write.Prepare returns the Proposal, which the port passes to Node.Propose.
+//  5. OpenWrite.Settle turns the node's result into the Outcome for the client.
+//  6. BeginDiskWait says how long the port holds that answer back.
 
 // Write has all that a client has sent with the steps of a write.
 type Write struct {
@@ -31,6 +34,11 @@ type Write struct {
 	// NumbersSteps says that an error names the step that has failed. Without it, the port has built the
 	// steps for a request that has none.
 	NumbersSteps bool
+
+	// NoticesDeletions makes each change with a revision a compare-and-set: see compare_and_set.go.
+	NoticesDeletions bool
+	// Holder says how the sender relates to the sessions and locks that the write ends: see holders.go.
+	Holder proto.Request_Holder
 
 	ID     store.WriteID // makes the write safe to repeat; may be zero
 	Reason string        // the client's explanation; only Prepare reads it
@@ -44,6 +52,90 @@ type Write struct {
 	// Buffer is the memory to which Prepare appends the fields of the changes. The port may reuse it
 	// afterwards.
 	Buffer []byte
+
+	plan *plan // nil unless Plan has changed the steps
+}
+
+// plan says what Write.Plan has added to the steps of a client. The guards follow the client's steps, and the
+// steps of revocations come last.
+type plan struct {
+	ownSteps int
+	guards   []guard
+	lockWait time.Duration
+}
+
+// NeedsSync reports whether Plan needs a store that shows all acknowledged writes. That is rare: the write
+// compares and sets a missing file, or may take a lock from another program. v is the node's present tree.
+func (w *Write) NeedsSync(v store.View, steps []store.Step) bool {
+	return w.NoticesDeletions && guardsNeedSync(v, steps) || w.holdersNeedSync(v, steps)
+}
+
+// SyncError returns the answer to a write whose Node.Sync has failed. Nothing was proposed, so the client may
+// try another node.
+func SyncError(err error) error {
+	if errors.Is(err, ErrNoQuorum) {
+		return ErrNotProposed
+	}
+	return err
+}
+
+// Plan returns the steps for Prepare. It may change the argument.
+func (w *Write) Plan(st *store.Store, steps []store.Step) ([]store.Step, error) {
+	if w.Holder == proto.Request_SELF_HOLDS {
+		recordHolder(steps)
+	}
+	v := st.View()
+	var checks []store.Step
+	var guards []guard
+	if w.NoticesDeletions {
+		checks, guards = planGuards(v, steps)
+	}
+	revocations, wait, err := w.planHolders(v, steps)
+	if err != nil {
+		// The first attempt of a repeated write can itself be the cause of the refusal. The node answers such a
+		// write with its recorded outcome, and does not apply it.
+		if _, isRepeated := st.Outcome(w.ID.Key); !isRepeated {
+			return nil, w.withOwnNumber(err)
+		}
+	}
+	if guards == nil && revocations == nil {
+		return steps, nil
+	}
+	w.plan = &plan{ownSteps: len(steps), guards: guards, lockWait: wait}
+	return append(append(steps, checks...), revocations...), nil
+}
+
+// withOwnNumber removes the number of a step from err unless the client has sent steps.
+func (w *Write) withOwnNumber(err error) error {
+	if w.NumbersSteps {
+		return err
+	}
+	return WithoutStep(err)
+}
+
+// blame turns the error of a step that Plan has added or replaced into the error of the client's step.
+func (p *plan) blame(err error) error {
+	at, ok := errors.AsType[*store.StepError](err)
+	if p == nil || !ok {
+		return err
+	}
+	isMismatch := errors.Is(at.Err, store.ErrRevMismatch)
+	for n, g := range p.guards { // the appended guards come first
+		switch {
+		case g.isAppended && at.Step != p.ownSteps+n, !g.isAppended && at.Step != int(g.step):
+		case isMismatch:
+			return g.err()
+		default:
+			return &store.StepError{Step: int(g.step), Err: at.Err}
+		}
+	}
+	switch {
+	case at.Step < p.ownSteps:
+		return err
+	case isMismatch:
+		return errSessionChanged
+	}
+	return at.Err
 }
 
 var errLongTag = fmt.Errorf("the tag of a transaction is too long: use at most %d bytes", origin.MaxTag)
@@ -55,7 +147,7 @@ func (w *Write) Prepare(node Node, v store.View, steps []store.Step) (Proposal, 
 	if len(w.Tag) > origin.MaxTag {
 		return Proposal{}, OpenWrite{}, errLongTag
 	}
-	open := OpenWrite{key: w.ID.Key, hasReason: w.Reason != "", numbersSteps: w.NumbersSteps}
+	open := OpenWrite{key: w.ID.Key, hasReason: w.Reason != "", numbersSteps: w.NumbersSteps, plan: w.plan}
 	w.addFields(node, v, steps)
 	mutation, err := w.encode(steps)
 	if err != nil {
@@ -141,6 +233,7 @@ func (w *Write) isRenewal(v store.View, steps []store.Step) bool {
 // OpenWrite is what a port keeps of a write that it has proposed.
 type OpenWrite struct {
 	key          store.WriteKey
+	plan         *plan
 	extra        origin.ExtraStep
 	need         durable.Need
 	hasReason    bool
@@ -152,6 +245,9 @@ type Outcome struct {
 	Rev  int64        // the revision that the write has used, also if the store has refused it; 0: none
 	Err  error        // the error for the client, or nil
 	Need durable.Need // the durability that the answer waits for
+
+	// LockWait is how long the locks that the write has taken from other programs still block, or 0.
+	LockWait time.Duration
 
 	Recorded   bool // the result is final: every attempt of the write gets it
 	ReasonKept bool // the write's reason was stored: see origin.KeptReason
@@ -167,6 +263,9 @@ func (open *OpenWrite) Settle(st *store.Store, mutation []byte, rev int64, err e
 	o := Outcome{Rev: rev, Err: err, Need: open.need}
 	o.takeRecorded(st, open.key, mutation)
 	if o.Err == nil {
+		if open.plan != nil {
+			o.LockWait = open.plan.lockWait
+		}
 		o.ReasonKept = open.hasReason && origin.KeptReason(st.View(), o.Rev)
 		return o
 	}
@@ -185,7 +284,7 @@ var errorsOfSteps = []error{
 // forClient gives an error the number of the step as the port counts it, whichever form the mutation had.
 func (open *OpenWrite) forClient(err error) error {
 	if _, isNumbered := errors.AsType[*store.StepError](err); isNumbered {
-		return open.extra.Renumber(err)
+		return open.plan.blame(open.extra.Renumber(err))
 	}
 	if open.numbersSteps && slices.ContainsFunc(errorsOfSteps, func(of error) bool { return errors.Is(err, of) }) {
 		return &store.StepError{Err: err}

@@ -1,17 +1,21 @@
 package rights
 
 import (
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/store"
 )
 
 // This file decides what users with rules may do below ctl.Dir.
 //
-// Sessions are for all users that may write something. Only the user that began a session may renew and
-// end it. The end of a session deletes all of its files, also those that other users may not write.
+// Sessions are for all users that may write something. Only the user that began a session may renew it.
+// The end of a session deletes all of its files, also those that other users may not write. So another user
+// may end it only if it has nothing but queue entries of locks that this user may write.
 // Users cannot list all sessions. A user sees a session's name only if the session owns a file that the
 // user may read.
 
@@ -137,4 +141,17 @@ func (u *User) ownsSessionOf(v store.View, s *store.Step) bool {
 	author := origin.Of(f.Fields).Author
 	name, _, _ := strings.Cut(author, "@") // an author is name@address: see Login.Author
 	return author == "" || name == u.Name
+}
+
+// mayEndHolder reports whether s is one of the steps by which a transaction ends another user's session that
+// has only queue entries which u may write. u could delete these entries, so it may also take them in the
+// safe way, which gives their holder time to stop: see lockqueue.Revocation.
+func (u *User) mayEndHolder(v store.View, steps []store.Step, s *store.Step) bool {
+	file := strings.TrimPrefix(s.Path, ctl.Links)
+	ends := func(other store.Step) bool { return other.Kind == store.Del && other.Path == file }
+	if !store.IsSession(file) || !u.mayStep(s) || !slices.ContainsFunc(steps, ends) {
+		return false
+	}
+	entries := lockqueue.OnlyEntries(v, path.Base(file))
+	return entries != nil && !slices.ContainsFunc(entries, func(entry string) bool { return u.rightFor(entry) < Write })
 }

@@ -68,7 +68,7 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	}
 
 	for i := range steps {
-		if !u.mayTake(v, &steps[i]) {
+		if !u.mayTake(v, &steps[i]) && !u.mayEndHolder(v, steps, &steps[i]) {
 			return w.errorAt(i, u.explainDenial(v, steps, i))
 		}
 	}

@@ -41,3 +41,28 @@ func RevokedTTL(v store.View, session string, end int64) string {
 	}
 	return string(text)
 }
+
+// OnlyEntries returns the files of a session if all of them are entries in the queues of locks. It returns
+// nil if the session has no file, or another one.
+func OnlyEntries(v store.View, session string) (entries []string) {
+	for range v.Owned(store.OldLockDir, session) {
+		return nil
+	}
+	for link := range v.Owned(ctl.Links, session) {
+		if ctl.LockOf(link, session) == "" {
+			return nil
+		}
+		entries = append(entries, ctl.Linked(link))
+	}
+	return entries
+}
+
+// HasEntry reports whether a session has an entry in the queue of a lock.
+func HasEntry(v store.View, session string) bool {
+	for link := range v.Owned(ctl.Links, session) {
+		if ctl.LockOf(link, session) != "" {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,132 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ha/doozer/store"
+)
+
+// A compare-and-set fails if its file was written or deleted after its revision. The store notices only the
+// write: nodes keep histories of different lengths, so a mutation must not depend on one. The node that takes
+// the write therefore appends a guard for each such step. The guard checks that the file exists. If the
+// node's history proves that the file has been missing since that revision, it checks that the file is still
+// missing.
+//
+// Which steps get a guard depends only on the request. So a recorded outcome names the same step at each node
+// that gets a retry.
+//
+// Two deletions go unnoticed, both only between the node's plan and the write: that of a missing file which is
+// also created in that time, and that of a file whose guard has no room in the transaction.
+
+// The client's steps and their guards stay within these limits, which leave room for the values, and for the
+// checks of permissions.
+const (
+	guardedNames     = 3840
+	guardedPathBytes = 128 << 10
+)
+
+// The errors of a failed guard.
+var (
+	errDeleted   = fmt.Errorf("%w: %s", store.ErrRevMismatch, detailDeleted)
+	errForgotten = fmt.Errorf("%w: %s", store.ErrRevMismatch, detailForgotten)
+)
+
+const (
+	detailDeleted   = "the file was deleted"
+	detailForgotten = "the file is missing, and the revision has left the history"
+)
+
+// guard says how the node has checked one step for a deletion.
+type guard struct {
+	step        int32
+	isAppended  bool // the guard has a step of its own; otherwise it has replaced the client's step, which must fail
+	isForgotten bool // the file is missing, and the history does not show since when
+}
+
+func (g guard) err() error {
+	if g.isForgotten {
+		return &store.StepError{Step: int(g.step), Err: errForgotten}
+	}
+	return &store.StepError{Step: int(g.step), Err: errDeleted}
+}
+
+// stepsToGuard returns the indexes of the steps that compare and set, and how many of their guards have room,
+// counted from the first. A step needs no guard if the client itself checks that its file exists.
+func stepsToGuard(steps []store.Step) (guarded []int, room int) {
+	var required map[string]bool
+	for i := range steps {
+		s := &steps[i]
+		if s.Kind != store.Set && s.Kind != store.Del || s.Rev <= store.Missing || s.Rev >= store.MaxRev {
+			continue
+		}
+		if required == nil {
+			required = requiredFiles(steps)
+		}
+		if !required[s.Path] {
+			guarded = append(guarded, i)
+		}
+	}
+	if guarded == nil {
+		return nil, 0
+	}
+
+	count, names, size := 0, 0, 0
+	add := func(path string) { count, names, size = count+1, names+strings.Count(path, "/"), size+len(path) }
+	for i := range steps {
+		add(steps[i].Path)
+		count += stepsToEndHolder(&steps[i])
+	}
+	for n, i := range guarded {
+		if add(steps[i].Path); count > store.MaxSteps || names > guardedNames || size > guardedPathBytes {
+			return guarded, n
+		}
+	}
+	return guarded, len(guarded)
+}
+
+// requiredFiles returns the paths at which a check requires a file.
+func requiredFiles(steps []store.Step) map[string]bool {
+	required := make(map[string]bool)
+	for i := range steps {
+		if s := &steps[i]; s.Kind == store.Check && s.Rev != store.Missing {
+			required[s.Path] = true
+		}
+	}
+	return required
+}
+
+// guardsNeedSync reports whether the guards could be wrong if v is stale. A guard for an existing file is
+// right in any view that has reached the step's revision.
+func guardsNeedSync(v store.View, steps []store.Step) bool {
+	guarded, room := stepsToGuard(steps)
+	for _, i := range guarded {
+		if _, rev := v.Get(steps[i].Path); rev == store.Missing || steps[i].Rev > v.Applied() {
+			return true
+		}
+	}
+	return room < len(guarded)
+}
+
+// planGuards returns the checks to append to steps, and what they stand for. If a guard without room would
+// fail, planGuards replaces its step by a check that must fail. So that outcome is recorded like any other.
+func planGuards(v store.View, steps []store.Step) (checks []store.Step, guards []guard) {
+	guarded, room := stepsToGuard(steps)
+	for n, i := range guarded {
+		s := &steps[i]
+		isMissing, known := v.IsMissingSince(s.Path, s.Rev)
+		g := guard{step: int32(i), isAppended: n < room, isForgotten: !known}
+		switch _, rev := v.Get(s.Path); {
+		case g.isAppended && isMissing:
+			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Missing})
+		case g.isAppended:
+			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Clobber})
+		case rev == store.Missing && !isMissing:
+			*s = store.Step{Kind: store.Check, Path: s.Path, Rev: s.Rev} // no later file can have that revision
+		default:
+			continue
+		}
+		guards = append(guards, g)
+	}
+	return checks, guards
+}

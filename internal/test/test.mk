@@ -326,17 +326,13 @@ etcd-robustness:
 	$(GO) -C $(EXT)/robustness test -vet=off -timeout 0 -run TestInARow -simtime 1s -runs $(RUNS) $(ROBUSTNESS)
 
 # Only the race detector needs cgo. The programs that its tests build share their packages with those of the other parts.
-# In virtual time, Go 1.26's detector can crash when two threads run timers that are due at once (https://go.dev/issue/78156).
-# So packages get one thread, except those that have few such timers and share much between threads.
 # With FOR_CI, the detector sees the short tests of the packages that start most goroutines, and whole programs.
 # Without it, the long tests of cmd/doozer can take over 30 minutes while they share two slow cores with the other parts.
-race: THREADED := ./proto ./server ./store
-race: CONCURRENT := ./peer ./client ./web ./internal/test/e2e ./internal/journaling/writer ./internal/api/durable ./internal/past
+race: CONCURRENT := ./proto ./server ./store ./peer ./client ./web ./internal/test/e2e ./internal/journaling/writer ./internal/api/durable ./internal/past
 race: RACE := -race -exec 'env CGO_ENABLED=0 GORACE=atexit_sleep_ms=0' $(if $(FOR_CI),-short,-timeout 60m)
 race:
-	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) -cpu 1 \
-		$(if $(FOR_CI),$(CONCURRENT),$(filter-out $(THREADED) $(UNRACED),$(PACKAGES)))
-	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(THREADED)
+	CGO_ENABLED=1 $(UNPRIVILEGED) $(GO) $(TEST) $(RACE) $(AT_ONCE) \
+		$(if $(FOR_CI),$(CONCURRENT),$(filter-out $(UNRACED),$(PACKAGES)))
 	$(if $(FOR_CI),,CGO_ENABLED=1 $(GO) -C $(ETCD) $(TEST) $(RACE) ./...)
 
 # Test real processes.

@@ -7,8 +7,7 @@
 //     has another journal (new_journal.go)
 //   - while recovery is on, members change only as the journals allow it (journal_groups.go, guard.go,
 //     journal_probe.go)
-//   - the members agree on a limit for the size of the tree (registration.go), and raise an old format of
-//     mutations (format.go)
+//   - the members agree on a limit for the size of the tree (registration.go)
 //   - the members remove nodes that have ended, each node logs which members are slow, and a node that
 //     hears no majority looks for its cluster (dead_nodes.go, by the rules in detectors.go)
 //   - while recovery is on, they replace a member that has ended, and never just remove it (replace.go)

@@ -177,17 +177,22 @@ $(STATICCHECK):
 vet:
 	$(GO) vet ./...
 
-# Check the Go code of the main module, and the files in other languages. SHORT leaves out staticcheck, whose first run takes minutes.
+# FIXES fails if the module in the current directory has code that a newer feature of Go replaces.
+FIXES = { $(GO) fix -diff ./... || { echo "FAIL: run go fix ./... in $$PWD"; false; }; }
+
+# Check the Go code of the main module, and the files in other languages. SHORT leaves out go fix and staticcheck, whose first
+# runs take minutes.
 lint: vet $(if $(SHORT),,$(STATICCHECK))
 	@files=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && { [ -z "$$files" ] || { echo "FAIL: run gofmt -w" $$files; false; }; }
+	$(if $(SHORT),,$(FIXES))
 	$(if $(SHORT),,$(STATIC) ./...)
 	nice $(GO) run ./internal/test/lint
 
 # Check the Go code of doozer-etcd, the benchmark and the tests in EXT. After `make lint`, most of their imports are in the caches.
 lint-modules: $(STATICCHECK)
-	cd $(ETCD) && $(GO) vet ./... && $(STATIC) ./...
-	cd $(BENCH) && $(GO) vet ./... && $(STATIC) ./...
-	cd $(EXT) && $(GO) vet ./... && $(STATIC) ./...
+	cd $(ETCD) && $(GO) vet ./... && $(FIXES) && $(STATIC) ./...
+	cd $(BENCH) && $(GO) vet ./... && $(FIXES) && $(STATIC) ./...
+	cd $(EXT) && $(GO) vet ./... && $(FIXES) && $(STATIC) ./...
 
 # Test the manual, the rules for imports, and the programs that check the source.
 sources:

@@ -167,8 +167,7 @@ func readsLocally(t *testing.T, n *node) {
 
 // cause returns the node's error, without the client's description of the request.
 func cause(err error) string {
-	var e *client.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*client.Error](err); ok {
 		return e.Error()
 	}
 	return fmt.Sprint(err)

@@ -124,12 +124,12 @@ func NewText(name string, addrs []string, httpPort int, switches ...string) (str
 	if err != nil {
 		return "", err
 	}
-	further := ""
+	var further strings.Builder
 	for _, name := range switches {
-		further += asSetting(name, "true") + "\n"
+		further.WriteString(asSetting(name, "true") + "\n")
 	}
 	created := writtenPrefix + time.Now().UTC().Format(time.RFC3339)
-	return fmt.Sprintf(clusterText, created, name, strings.Join(peers, ", "), len(peers), httpPort, further,
+	return fmt.Sprintf(clusterText, created, name, strings.Join(peers, ", "), len(peers), httpPort, further.String(),
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 

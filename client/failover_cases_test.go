@@ -114,6 +114,9 @@ func clientCases() map[string]failoverCase {
 		"Client.Commit": unprepared(func(p *program) error {
 			return errorOf(p.c.Commit(p.ctx, new(Txn).Set(p.path, p.rev, nil)))
 		}),
+		"Client.ChangeDrains": unprepared(func(p *program) error {
+			return errorOf(p.c.ChangeDrains(p.ctx, proto.DrainRequest{Paths: []string{p.dir + "/later"}, New: true}))
+		}),
 		"Client.Del":   unprepared(func(p *program) error { return p.c.Del(p.ctx, p.path, p.rev) }),
 		"Client.Entry": unprepared(func(p *program) error { return errorOf(p.c.Entry(p.ctx, p.dir, 0)) }),
 		"Client.FindExposure": unprepared(func(p *program) error {

@@ -41,6 +41,13 @@ const (
 	ReasonNotUnlisted Reason = "NOT_UNLISTED"
 )
 
+// The reasons of OTHER for a request that drains instances.
+const (
+	ReasonLastInstance    Reason = "LAST_INSTANCE"    // a service would have no instance in rotation
+	ReasonUnknownInstance Reason = "UNKNOWN_INSTANCE" // no server is or was registered at a path
+	ReasonNotDrainable    Reason = "NOT_DRAINABLE"    // the file is no registration, or its mark is full
+)
+
 // ReasonHoldersDiffer is the reason of OTHER for a lock that is in use with another number of
 // holders. Only HTTP has it.
 const ReasonHoldersDiffer Reason = "HOLDERS_DIFFER"

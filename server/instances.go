@@ -7,6 +7,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
 )
 
@@ -31,10 +32,34 @@ func (c *conn) serveRegister(i int32) error {
 	})
 }
 
+// serveDrain drains or undrains instances of services.
+func (c *conn) serveDrain(i int32) (err error) {
+	var q proto.DrainRequest
+	if err := json.Unmarshal(c.call.Value, &q); err != nil {
+		return fmt.Errorf("the value of DRAIN is not a request in JSON: %w", err)
+	}
+	if !q.DryRun && !c.allows(access.Write) {
+		return errNoAccess
+	}
+	in := c.newInstances()
+	if in.Write.ID, err = c.writeID(); err != nil {
+		return err
+	}
+	return c.serveInstances(i, in, func(ctx context.Context, in *api.Instances) (any, int64, error) {
+		result, err := in.Drain(ctx, q, nil)
+		if err != nil {
+			return nil, 0, err
+		}
+		return result, result.Rev, nil
+	})
+}
+
+var errLargeAnswer = otherError("the request was carried out, but its answer is too large to be sent")
+
 // newInstances returns the server of the current request, which is about instances of services.
 func (c *conn) newInstances() *api.Instances {
 	return &api.Instances{
-		Node: c.cfg.Node, Store: c.cfg.Store, Past: c.cfg.Past,
+		Node: c.cfg.Node, Store: c.cfg.Store,
 		Write: api.Write{Who: c.who, Author: c.author, ToDisk: c.call.Durable},
 	}
 }
@@ -62,9 +87,15 @@ func (c *conn) serveInstances(
 		if err == nil {
 			r.value, err = json.Marshal(answer)
 		}
+		if len(r.value) > proto.MaxValue {
+			err = errLargeAnswer
+		}
 		if r.err = withPath(err, path); err == nil && in.Write.ToDisk {
 			r.flags |= isDurable
 		}
+		c.mu.Lock()
+		c.requests.all[i].recorded = err == nil && in.Outcome.Recorded
+		c.mu.Unlock()
 		c.awaitFinish(i, &r)
 	})
 	return nil

@@ -30,6 +30,7 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_CHECKIN:  (*conn).serveCheckin,
 		proto.Request_ESET:     (*conn).serveESet,
 		proto.Request_REGISTER: (*conn).serveRegister,
+		proto.Request_DRAIN:    (*conn).serveDrain,
 		proto.Request_NOP:      (*conn).serveNop,
 		proto.Request_SELF:     (*conn).serveSelf,
 		proto.Request_STATUS:   (*conn).serveStatus,

@@ -14,10 +14,11 @@ import (
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
 )
 
 // reasonsOf returns the reasons of some drains, with a space between them.
-func reasonsOf(all services.Drains) string {
+func reasonsOf(all []proto.Drain) string {
 	var reasons []string
 	for _, d := range all {
 		reasons = append(reasons, d.Reason)
@@ -79,6 +80,11 @@ func TestRefusedDrains(t *testing.T) {
 	before := w.View().Applied()
 	for request, want := range map[string]string{
 		"POST services/web/a":             "a is the last instance",
+		"POST services/web/a?new=1":       "a is the last instance",
+		"POST services/web/typo?force=1":  "new=1 drains",
+		"POST ?host=h9":                   "no instance that you can see",
+		"POST ":                           "name the path of an instance",
+		"POST services/web/a?paths=/a":    "without a path",
 		"POST services/web/typo":          "no server is registered",
 		"POST services/web/S-1?force=1":   "contender",
 		"POST services/db/static?force=1": "plain file",
@@ -94,7 +100,40 @@ func TestRefusedDrains(t *testing.T) {
 	}
 	assert.Equal(t, before, w.View().Applied())
 	expectDrainChange(t, "POST", url+"/v1/drains/services/web/a?force=1", "", "", "")
-	expectDrainChange(t, "POST", url+"/v1/drains/services/web/later?force=1", "", "", "")
+	expectDrainChange(t, "POST", url+"/v1/drains/services/web/later?new=1", "", "", "")
+}
+
+func TestDrainSeveralOverHTTP(t *testing.T) {
+	w := newServicesWriter(t)
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	register := func(name, value, state string) {
+		t.Helper()
+		expectRegistration(t, url+"/v1/instances/services/web/"+name+"?session=S", value, state)
+	}
+	change := func(method, query string) (result proto.DrainResult) {
+		t.Helper()
+		got := call(t, method, url+"/v1/drains/?"+query, "")
+		assert.Equal(t, http.StatusOK, got.status, got.body)
+		assert.Equal(t, nil, json.Unmarshal([]byte(got.body), &result))
+		return result
+	}
+	expectListed := func(want int) {
+		t.Helper()
+		listed, _ := w.View().Stat("/services/web")
+		assert.Equal(t, want, listed)
+	}
+	register("a", "h1:1", "no-check")
+	register("b", "h1:2", "no-check")
+	register("c", "h2:1", "no-check")
+
+	assert.Equal(t, 2, len(change("POST", "host=h1").Instances))
+	register("d", "h1:3", "drained")
+	expectListed(1)
+	assert.Equal(t, [][]string{{"/services/web/c"}}, change("POST", "host=h2&dry-run=1").Last)
+	assert.Equal(t, 3, len(change("DELETE", "host=h1").Instances))
+	expectListed(4)
+	change("POST", "paths=/services/web/a+/services/web/c")
+	expectListed(2)
 }
 
 func TestDrainsFollowPermissions(t *testing.T) {
@@ -118,12 +157,12 @@ func TestDrainsFollowPermissions(t *testing.T) {
 func TestRepeatedUndrainEndsOneDrain(t *testing.T) {
 	n, url, newID := startWithIDs(t)
 	a := url + "/v1/drains/services/web/a?"
-	expectDrainChange(t, "POST", a+"force=1&host=h1", "kernel", "", "")
+	expectDrainChange(t, "POST", a+"new=1&host=h1", "kernel", "", "")
 	expectDrainChange(t, "POST", a, "cache", "", "kernel")
 	address := a + newID()
 	first := expectDrainChange(t, "DELETE", address, "", "cache", "kernel")
 	assert.Equal(t, first, expectDrainChange(t, "DELETE", address, "", "cache", "kernel"))
-	assert.Equal(t, "kernel", reasonsOf(services.ReadRecord(n.View(), "/services/web/a").Drains()))
+	assert.Equal(t, "kernel", reasonsOf(services.ReadRecord(n.View(), "/services/web/a").Drains().Public()))
 }
 
 // A request with the revision of the mark changes only the drains that its sender has seen.
@@ -149,7 +188,7 @@ func TestDrainsWithConditions(t *testing.T) {
 	assert.Equal(t, http.StatusPreconditionFailed, call(t, "DELETE", a+"?host=h1", "", "If-Match", seen).status)
 	assert.Equal(t, before, w.View().Applied())
 	assert.Equal(t, http.StatusOK, call(t, "DELETE", a+"?host=h1", "", "If-Match", markRev()).status)
-	assert.Equal(t, "cache", reasonsOf(services.ReadRecord(w.View(), "/services/web/a").Drains()))
+	assert.Equal(t, "cache", reasonsOf(services.ReadRecord(w.View(), "/services/web/a").Drains().Public()))
 }
 
 // The list calls an instance the last one exactly if its drain needs force.

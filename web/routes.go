@@ -62,8 +62,8 @@ func (s *Server) addRoutes() {
 		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
 		{"PUT /v1/instances/{path...}", proto.Request_SET, (*request).registerInstance},
 		// The verb is DEL because SET would also allow a request body.
-		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstance},
-		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstance},
+		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstances},
+		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstances},
 		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
 
 		{"GET /v1/sessions", proto.Request_WALK, (*request).listSessions},

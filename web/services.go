@@ -2,14 +2,12 @@ package web
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
@@ -116,30 +114,15 @@ func (rq *request) serveServices() error {
 	return rq.sendFound(v, answer)
 }
 
-// cutTexts shortens the texts of an instance. The reason of a drain stays whole, unless a plain write of the
-// mark has made it longer than a command accepts.
-func cutTexts(s *services.Status) {
-	s.Address, s.Failure = cutText(s.Address, maxListedText), cutText(s.Failure, maxListedText)
-	if s.DrainMark == nil {
-		s.Reason = cutText(s.Reason, maxListedText)
-		return
-	}
-	s.Reason = cutText(s.Reason, origin.MaxReason)
-	for i := range s.DrainMark.Drains {
-		d := &s.DrainMark.Drains[i]
-		d.Reason = cutText(d.Reason, origin.MaxReason)
-		for k := range d.Earlier {
-			d.Earlier[k].Reason = cutText(d.Earlier[k].Reason, origin.MaxReason)
-		}
-	}
-}
+// cutText shortens a text for a list.
+func cutText(text string) string { return services.CutText(text, maxListedText) }
 
-// cutText returns a text of at most so many characters. If it has cut the text, the last one is an ellipsis.
-func cutText(text string, most int) string {
-	if len(text) <= most || fmt.Sprintf("%.*s", most, text) == text {
-		return text
+// cutTexts shortens the texts of an instance. The reason of a drain is short enough already.
+func cutTexts(s *services.Status) {
+	s.Address, s.Failure = cutText(s.Address), cutText(s.Failure)
+	if s.DrainMark == nil {
+		s.Reason = cutText(s.Reason)
 	}
-	return fmt.Sprintf("%.*s…", most-1, text)
 }
 
 // setMarkAges tells the records that were read from v how much of the TTLs in their drain marks has passed.

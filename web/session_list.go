@@ -122,7 +122,7 @@ func (f rowFilter) passes(text, session string) bool {
 
 // placeText returns the text of a place for a rowFilter.
 func placeText(lock string, p *owners.Place) string {
-	texts := []string{lock, string(p.Role), cmp.Or(p.Label, p.Session, p.Path), cutText(string(p.Value), maxListedText)}
+	texts := []string{lock, string(p.Role), cmp.Or(p.Label, p.Session, p.Path), cutText(string(p.Value))}
 	if p.Role == owners.Holder {
 		texts = append(texts, strconv.FormatInt(p.Token, 10))
 	}
@@ -188,7 +188,7 @@ func (s *sessionSnapshot) describeLock(l *searchedLock, filter rowFilter, most i
 
 		place := listedPlace{
 			File: p.Path, Role: p.Role, Rank: *rank, Token: p.Token, Session: p.Session, Expires: p.Expires,
-			Label: cutText(p.Label, maxListedText), Value: cutText(string(p.Value), maxListedText),
+			Label: cutText(p.Label), Value: cutText(string(p.Value)),
 		}
 		if !p.Since.IsZero() {
 			place.AgeMS = new(max(0, now.Sub(p.Since).Milliseconds()))

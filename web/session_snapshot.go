@@ -136,7 +136,7 @@ func newSearchedSession(s *owners.Session, holds, awaits []string) searchedSessi
 	first := func(paths []string) lockPaths {
 		return lockPaths{len(paths), append([]string{}, paths[:min(len(paths), maxSessionLocks)]...)}
 	}
-	label, locks := cutText(s.Label, maxListedText), strings.Join(holds, "\n")+"\n\n"+strings.Join(awaits, "\n")
+	label, locks := cutText(s.Label), strings.Join(holds, "\n")+"\n\n"+strings.Join(awaits, "\n")
 	version := crc32.ChecksumIEEE([]byte(strconv.Itoa(len(s.Files)) + locks))
 	return searchedSession{
 		listedSession{

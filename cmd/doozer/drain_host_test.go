@@ -181,7 +181,7 @@ func TestDryRunOfDrains(t *testing.T) {
 		c.expect(t, 0, "put /services/db/static h1:3")
 		c.expect(t, 0, "drain -dry-run -host h1", `\A(\S+ would be drained\n){2}[^/]`, "web/b also has the drain by name",
 			"a is the last instance .* needs -f", "would fail: /services/db/static is a plain file")
-		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered as .* needs -f")
+		c.expect(t, 0, "drain -dry-run web/typo", "no server is registered as .* needs -new")
 		c.expect(t, 22, "drain -dry-run -host h9")
 		c.expect(t, 0, "stat /ctl/drained/services/web", "^d 1$")
 

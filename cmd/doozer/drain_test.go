@@ -58,9 +58,10 @@ func TestDrainAndServices(t *testing.T) {
 			`"time_left_ms":\d`)
 		c.expect(t, 0, "drain -ttl 5 web/sick")
 		c.expect(t, 0, "drain web/sick") // without the TTL
-		c.expect(t, 22, "drain web/sick web/later", "no server is registered as /services/web/later: .* -f drains")
+		c.expect(t, 22, "drain web/sick web/later", "no server is registered as /services/web/later: .* -new drains")
+		c.expect(t, 22, "drain -f web/later")
 		c.expect(t, 22, "stat /ctl/drained/services/web/later")
-		c.expect(t, 0, "drain -f web/later", "no server is registered")
+		c.expect(t, 0, "drain -new web/later", "no server is registered")
 		c.expect(t, 0, "drain web/later", "has replaced the drain by name")
 		c.expect(t, 0, "services web", `a +h:1 +drained .* repair \(by .+, \d+s left\)$`, `later +- +drained +- `)
 		time.Sleep(15 * time.Second)
@@ -164,7 +165,7 @@ func TestDrainByOtherNames(t *testing.T) {
 func TestUndrainByAddressDespiteAStrayMark(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.expect(t, 0, "drain -f web/10.0.0.1:80 web/later web/Later", "no server is registered")
+		c.expect(t, 0, "drain -new web/10.0.0.1:80 web/later web/Later", "no server is registered")
 		c.registerAll(t, "web/a 10.0.0.1:80", "web/b 10.0.0.2:80")
 		c.expect(t, 0, "drain web/10.0.0.1:80", `\A/services/web/a is drained$`)
 		c.expect(t, 0, "undrain web/10.0.0.1:80 web/Later", ":80 is not drained", "^/services/web/a is listed$")
@@ -177,7 +178,7 @@ func TestDrainOfANewNameReadsOnlyItsDirectory(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
 		c.registerAll(t, "web/a h:1", "WEB/b h:2")
-		c.expect(t, 0, "drain -f web/b", "no server is registered as /services/web/b")
+		c.expect(t, 0, "drain -new web/b", "no server is registered as /services/web/b")
 		c.expect(t, 0, "stat /services/WEB/b")
 		c.expect(t, 0, "put /web/page x")
 		c.expect(t, 0, "drain -f /web/a", `\A/services/web/a is drained$`)
@@ -213,12 +214,24 @@ func TestDrainHostNamesWhatItLeaves(t *testing.T) {
 	})
 }
 
+func TestDrainOfAServerThatHasJustLeft(t *testing.T) {
+	inDatedVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/b h2:1")
+		r, err := c.dialServer(t).Register(t.Context(), "web", "a", []byte("h1:1"))
+		assert.Equal(t, nil, err)
+		assert.Equal(t, nil, r.Close(t.Context()))
+		c.expect(t, 0, "drain web/a", "web/a is drained", "no server is registered")
+		c.expect(t, cli.ExitUsage, "drain -new web/b", "b is the last instance")
+	})
+}
+
 func TestStrayDrainMarks(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.expect(t, 0, "drain -f web/eu")
+		c.expect(t, 0, "drain -new web/eu")
 		c.registerAll(t, "web/a h:1", "web/eu/a h:2")
-		c.expect(t, 0, "drain -f web/a/80")
+		c.expect(t, 0, "drain -new web/a/80")
 		c.expect(t, 21, "drain -f web/a",
 			"is in the way of /services/web/a; to remove it: doozer undrain /services/web/a/80")
 		c.expect(t, 20, "drain -f web/eu/a", "doozer undrain /services/web/eu\\b")
@@ -252,7 +265,7 @@ func TestDrainSeveral(t *testing.T) {
 		}
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "b is the last .*/api; c is the last .*/web: -f drains them")
 		c.expect(t, 22, "undrain web/a web/typo", "neither registered nor drained")
-		c.expect(t, 0, "drain -f web/later web/10.0.0.1:9")
+		c.expect(t, 0, "drain -new web/later web/10.0.0.1:9")
 		c.expect(t, 0, "undrain -host 10.0.0.1",
 			`api/a is listed\n.*web/a is listed\n.*web/b is listed`, ":9 stays drained",
 			"1 instance without a known address, such as /services/web/later")

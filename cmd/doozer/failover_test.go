@@ -41,7 +41,7 @@ func failoverCommands() []string {
 		"undo -f /undo", "locks", "sessions", "leader /led", "checkin new 0", "eset /eset 0 old", "user",
 		"can web read /a", "exec /a true", "session true", "lock /free true", "lock -n /tried true",
 		"elect /open me true", "register /servers/a me true", "diff /a /same", "mv /moves /moved",
-		"bench -count 4 -c 2", "wait-durable $REV", "services", "drain -f web/a", "undrain web/back",
+		"bench -count 4 -c 2", "wait-durable $REV", "services", "drain -new web/a", "undrain web/back",
 		"lock -holders 2 /pool true", "lock -n -holders 2 /tried-pool true", "end-sessions -f web",
 	}
 }

@@ -23,7 +23,7 @@ func TestUndoOfADrainNamesUndrain(t *testing.T) {
 			{"drain -f -host h1", "doozer undrain -host h1", cli.ExitUsage},
 			{"undrain -host h1", "doozer drain /services/api/a /services/web/a", 22},
 			{"drain -f web/a", "doozer undrain /services/web/a", cli.ExitUsage},
-			{"drain -f web/later", "doozer undrain /services/web/later", 22},
+			{"drain -new web/later", "doozer undrain /services/web/later", 22},
 		} {
 			c.expect(t, 0, step.command)
 			log, _ := c.run("log", "/ctl/drained")

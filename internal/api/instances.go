@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
-	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -20,7 +20,6 @@ import (
 type Instances struct {
 	Node  Node
 	Store *store.Store
-	Past  *past.Reader
 	// Write has what the client has sent with its request.
 	Write Write
 
@@ -31,7 +30,7 @@ type Instances struct {
 // maxPlans is how often in a row a request plans again after a conflict.
 const maxPlans = 20
 
-var errBusyInstance = TryAgain("the instance changes too often, so nothing was written: try again")
+var errBusyInstance = TryAgain("the instance changes too often: try again")
 
 // Register lists or unlists an instance as a request asks, and returns its state. It writes nothing if the
 // instance's files are right.
@@ -145,6 +144,15 @@ func (in *Instances) treeAt(v store.View) *services.Tree {
 // an answer that follows no write.
 func (in *Instances) awaitRecord(ctx context.Context, v store.View, path string, began time.Time) error {
 	in.Node.Durable().NoteSeen()
+	if in.Write.ToDisk {
+		if !in.Node.Durable().IsOn() {
+			return durable.ErrNoJournals
+		}
+		rev := in.Node.Durable().LastChange(v.Applied())
+		return in.awaitDisks(ctx, &DiskWait{
+			Rev: rev, Need: durable.OnDisk, Until: rev, Deadline: began.Add(in.Node.Durable().WriteLimit),
+		})
+	}
 	for _, dir := range services.RecordDirs() {
 		if _, err := in.Node.Durable().AwaitView(ctx, v, dir+path, began); err != nil {
 			return err

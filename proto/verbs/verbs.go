@@ -98,6 +98,7 @@ var protocol = Table{[Limit]Info{
 	proto.Request_NOP:     {Access: WriteAccess, Does: Writes, Repeatable: true},
 
 	proto.Request_REGISTER: {Access: WriteAccess, Does: Writes, Revision: true, Repeatable: true},
+	proto.Request_DRAIN:    {Access: ReadAccess, Does: Writes, Revision: true}, // only a dry run needs no more access
 
 	proto.Request_ACCESS:   {Access: NoAccess, Does: Manages, Repeatable: true},
 	proto.Request_CANCEL:   {Access: NoAccess, Does: Manages, Repeatable: true},

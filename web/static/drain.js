@@ -151,7 +151,7 @@ async function changeDrains(method, path, markRev, query, reason) {
  * @returns {string}
  */
 function explainChange(err, path) {
-  if (err instanceof ApiError && err.detail.includes("force=1")) return "The service has changed meanwhile. Nothing was written.";
+  if (err instanceof ApiError && /(force|new)=1/.test(err.detail)) return "The service has changed meanwhile. Nothing was written.";
   return explainWrite(err, `${path} has changed meanwhile. Nothing was written.`);
 }
 

@@ -109,7 +109,7 @@ func (q *Request) prepareID() bool {
 	}
 	q.Msg.Id, q.Msg.Stamp = nil, nil
 	switch q.Verb {
-	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
+	case proto.Request_DRAIN, proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
 		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
 	// Only the creation of a session gets an id. A repeated renewal would wait for half a lease, and
 	// renew nothing.

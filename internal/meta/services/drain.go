@@ -7,20 +7,20 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 )
 
-// An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>. Only
-// its registration acts on the mark, so neither nodes nor callers know about it:
+// An instance is drained, or out of rotation, while it has a mark: the file ctl.Drained/<path>, which lists its
+// drains (see drain_mark.go). Callers do not know about marks:
 //
-//   - Each write of a registration checks whether the mark exists. So no write lists a marked
-//     instance.
-//   - The transaction that sets or deletes a mark also writes the registration's file again. That
-//     wakes the watch which the registration has anyway, so an idle fleet needs no further watch.
-//   - A registration confirms its mark: it moves its file to ctl.Unhealthy, with DrainedText. Then
-//     it polls the mark, which can expire.
-//
-// The clients for Python and TypeScript follow the same rules. A registration never reads the content of
-// its mark, which lists the drains: see drain_mark.go.
+//   - Each write of a registration checks the mark. So no write lists a marked instance.
+//   - A drained registration has its file in ctl.Unhealthy, with DrainedText.
+//   - The transaction that sets or deletes a mark also moves the registration's file: see drain_plan.go.
+//   - A library of release 1.11.0 moves its file itself. For that, the transaction writes the file again, which
+//     wakes the watch that the library has on it.
+//   - A mark can expire, so a drained registration repeats its request.
 const (
 	drainedWords = "drained: out of rotation"
 	beforeHealth = "; "
@@ -43,18 +43,9 @@ func parseUnlisted(text []byte) (unhealthy string, isDrained bool) {
 	return unhealthy, isDrained
 }
 
-// A Drain keeps an instance out of rotation. An instance has at most one drain by name, and one for each
-// host.
+// Drain is a drain in the mark of an instance.
 type Drain struct {
-	// Host is the host that was drained, or "" for a drain by name.
-	Host string `json:"host,omitempty"`
-	// Alias is the instance's other host, by which the drain can also be ended, or "".
-	Alias string `json:"alias,omitempty"`
-	DrainRequest
-	// TimeLeftMS is the time until the drain expires, or nil if it has no TTL.
-	TimeLeftMS *int64 `json:"time_left_ms,omitempty"`
-	// Earlier has the requests that a repetition of this drain has replaced, the oldest first.
-	Earlier []DrainRequest `json:"earlier,omitempty"`
+	proto.Drain
 
 	isNew bool // the drain is not written yet, and the write will record its author and time
 	// isVague is true if the mark does not record how it was set. The drain then counts as the drain by
@@ -67,20 +58,13 @@ type Drain struct {
 	writers []string
 }
 
-// DrainRequest is the reason, the author and the time of one command that has asked for a drain.
-type DrainRequest struct {
-	Reason string    `json:"reason,omitempty"`
-	By     string    `json:"by,omitempty"`
-	Time   time.Time `json:"time,omitzero"`
-}
-
 // maxEarlier bounds Drain.Earlier. The first request always stays, because a nightly job must not push
 // out the reason for which a machine was drained.
 const maxEarlier = 3
 
 // NewDrain returns the drain of a host, or by name if host is "". A ttl of 0 means none.
 func NewDrain(host, alias, reason string, ttl time.Duration) Drain {
-	d := Drain{Host: host, Alias: alias, DrainRequest: DrainRequest{Reason: reason}, isNew: true}
+	d := Drain{Drain: proto.Drain{Host: host, Alias: alias, DrainCause: proto.DrainCause{Reason: reason}}, isNew: true}
 	if ttl > 0 {
 		d.TimeLeftMS = new(ttl.Milliseconds())
 	}
@@ -92,6 +76,28 @@ func (d Drain) isExpired() bool { return d.TimeLeftMS != nil && *d.TimeLeftMS <=
 // Drains are the drains of one instance: the drain by name first, and then those of hosts, the oldest
 // first. The methods do not change their receiver.
 type Drains []Drain
+
+// Public returns the drains for an answer. A plain write of a mark can give it a reason of any length, which
+// Public cuts.
+func (all Drains) Public() []proto.Drain {
+	list := make([]proto.Drain, len(all))
+	for i, d := range all {
+		list[i] = d.Drain
+		list[i].Reason, list[i].Earlier = CutText(d.Reason, origin.MaxReason), slices.Clone(d.Earlier)
+		for k := range d.Earlier {
+			list[i].Earlier[k].Reason = CutText(d.Earlier[k].Reason, origin.MaxReason)
+		}
+	}
+	return list
+}
+
+// CutText returns a text of at most so many characters. If it has cut the text, the last one is an ellipsis.
+func CutText(text string, most int) string {
+	if len(text) <= most || fmt.Sprintf("%.*s", most, text) == text {
+		return text
+	}
+	return fmt.Sprintf("%.*s…", most-1, text)
+}
 
 // HasHost reports whether one of the drains is that of a host.
 func (all Drains) HasHost(host string) bool {
@@ -106,9 +112,9 @@ func (all Drains) HasAlias(host string) bool {
 // DrainChange is the effect of a drain or an undrain on one instance.
 type DrainChange struct {
 	// Ended has the drains that an undrain ends, or the drain that a repetition replaces.
-	Ended Drains `json:"ended"`
+	Ended Drains
 	// Kept has the drains that the change leaves as they are.
-	Kept Drains `json:"kept"`
+	Kept Drains
 
 	after Drains // the drains that the mark lists after the change
 }
@@ -118,7 +124,7 @@ func (all Drains) Add(d Drain) DrainChange {
 	// A vague drain counts as that of the host, unless no command has asked for the new one.
 	c := all.split(func(old Drain) bool { return old.Host == d.Host || old.isVague && !d.isInherited })
 	for _, old := range c.Ended {
-		d.Earlier = append(slices.Clone(old.Earlier), old.DrainRequest)
+		d.Earlier = append(slices.Clone(old.Earlier), old.DrainCause)
 		if extra := len(d.Earlier) - maxEarlier; extra > 0 {
 			d.Earlier = slices.Delete(d.Earlier, 1, 1+extra)
 		}
@@ -180,9 +186,9 @@ func PlainFileError(file string) error {
 	return errors.New(file + " is a plain file, not a server's registration: to unlist it, use doozer rm")
 }
 
-// FilesToWake returns the files that the change of a mark has to write again, with the same value and
+// filesToWake returns the files that the change of a mark has to write again, with the same value and
 // note, so that the registration notices the change.
-func (r *Record) FilesToWake() []LinkedFile {
+func (r *Record) filesToWake() []LinkedFile {
 	return slices.DeleteFunc([]LinkedFile{r.Listed, r.Unlisted}, func(f LinkedFile) bool {
 		return f.Session() == "" || f.IsPlace()
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 )
 
 // This file has the format of a drain mark. Its value has only the reasons. Its TTL is that of the drain
@@ -43,8 +44,8 @@ type listedDrain struct {
 	Host  string `json:"host,omitempty"`
 	Alias string `json:"alias,omitempty"`
 	listedRequest
-	// IsNew means that the author and the time are those of the mark. A client does not know how the
-	// node will record them.
+	// IsNew means that the author and the time are those of the mark. The write adds them
+	// after the plan is made.
 	IsNew bool `json:"new,omitempty"`
 	// IsInherited means that the write of the mark has copied the drain from another instance of its host.
 	IsInherited bool `json:"inherited,omitempty"`
@@ -55,7 +56,7 @@ type listedDrain struct {
 	Earlier []listedRequest `json:"earlier,omitempty"`
 }
 
-// listedRequest is a DrainRequest in a drainList.
+// listedRequest is a proto.DrainCause in a drainList.
 type listedRequest struct {
 	Reason [2]uint `json:"reason,omitzero"` // the offsets in the mark's value at which the reason begins and ends
 	By     string  `json:"by,omitempty"`
@@ -89,10 +90,8 @@ func (r *Record) Drains() Drains {
 	}
 	written := origin.Of(mark.Fields)
 	user, _ := written.Client()
-	whole := Drain{
-		DrainRequest: DrainRequest{string(mark.Value), written.Author, written.Time}, TimeLeftMS: r.markTimeLeftMS(),
-		writers: []string{user},
-	}
+	cause := proto.DrainCause{Reason: string(mark.Value), By: written.Author, Time: written.Time}
+	whole := Drain{Drain: proto.Drain{DrainCause: cause, TimeLeftMS: r.markTimeLeftMS()}, writers: []string{user}}
 
 	note := string(origin.Note(mark.Fields))
 	kind, list, _ := strings.Cut(note, "\n")
@@ -120,9 +119,9 @@ func parseDrainList(text string, whole Drain, age time.Duration) (all Drains) {
 		return nil
 	}
 	for _, listed := range list.Drains {
-		d := Drain{
-			Host: listed.Host, Alias: listed.Alias, DrainRequest: listed.parse(whole.Reason), TimeLeftMS: whole.TimeLeftMS,
-		}
+		d := Drain{Drain: proto.Drain{
+			Host: listed.Host, Alias: listed.Alias, DrainCause: listed.parse(whole.Reason), TimeLeftMS: whole.TimeLeftMS,
+		}}
 		if listed.IsNew {
 			d.By, d.Time, d.writers = whole.By, whole.Time, whole.writers
 		} else if len(listed.Writers) > 0 {
@@ -139,7 +138,8 @@ func parseDrainList(text string, whole Drain, age time.Duration) (all Drains) {
 		}
 		for _, request := range listed.Earlier { // a command that was typed twice adds nothing
 			earlier := request.parse(whole.Reason)
-			if !earlier.repeats(d.DrainRequest) && !slices.ContainsFunc(d.Earlier, earlier.repeats) {
+			repeats := func(other proto.DrainCause) bool { return earlier.Reason == other.Reason && earlier.By == other.By }
+			if !repeats(d.DrainCause) && !slices.ContainsFunc(d.Earlier, repeats) {
 				d.Earlier = append(d.Earlier, earlier)
 			}
 		}
@@ -148,13 +148,9 @@ func parseDrainList(text string, whole Drain, age time.Duration) (all Drains) {
 	return all
 }
 
-func (r DrainRequest) repeats(other DrainRequest) bool {
-	return r.Reason == other.Reason && r.By == other.By
-}
-
-func (l listedRequest) parse(value string) DrainRequest {
+func (l listedRequest) parse(value string) proto.DrainCause {
 	end := min(l.Reason[1], uint(len(value)))
-	r := DrainRequest{Reason: value[min(l.Reason[0], end):end], By: l.By}
+	r := proto.DrainCause{Reason: value[min(l.Reason[0], end):end], By: l.By}
 	if l.TimeMS != 0 {
 		r.Time = time.UnixMilli(l.TimeMS).UTC()
 	}
@@ -213,7 +209,7 @@ func (all Drains) encode() *Mark {
 
 	var list drainList
 	for _, d := range all {
-		listed := listedDrain{Host: d.Host, Alias: d.Alias, listedRequest: mark.add("", d.DrainRequest), IsNew: d.isNew}
+		listed := listedDrain{Host: d.Host, Alias: d.Alias, listedRequest: mark.add("", d.DrainCause), IsNew: d.isNew}
 		if d.Host != "" {
 			listed.IsInherited, listed.Writers = d.isInherited, d.writers
 		}
@@ -222,7 +218,7 @@ func (all Drains) encode() *Mark {
 		}
 		for _, earlier := range d.Earlier {
 			if earlier.Reason == d.Reason { // the value stays the same if a command is typed twice
-				listed.Earlier = append(listed.Earlier, earlier.listAt(listed.Reason))
+				listed.Earlier = append(listed.Earlier, listAt(earlier, listed.Reason))
 			} else {
 				listed.Earlier = append(listed.Earlier, mark.add("earlier: ", earlier))
 			}
@@ -241,18 +237,18 @@ func (all Drains) longestMS() int64 {
 }
 
 // add appends the reason of a request to the mark's value, after a label for people.
-func (m *Mark) add(label string, r DrainRequest) listedRequest {
+func (m *Mark) add(label string, r proto.DrainCause) listedRequest {
 	if r.Reason == "" {
-		return r.listAt([2]uint{})
+		return listAt(r, [2]uint{})
 	}
 	if len(m.Value) > 0 {
 		m.Value = append(m.Value, "; "...)
 	}
 	m.Value = append(m.Value, label+r.Reason...)
-	return r.listAt([2]uint{uint(len(m.Value) - len(r.Reason)), uint(len(m.Value))})
+	return listAt(r, [2]uint{uint(len(m.Value) - len(r.Reason)), uint(len(m.Value))})
 }
 
-func (r DrainRequest) listAt(reason [2]uint) listedRequest {
+func listAt(r proto.DrainCause, reason [2]uint) listedRequest {
 	listed := listedRequest{Reason: reason, By: r.By}
 	if !r.Time.IsZero() {
 		listed.TimeMS = r.Time.UnixMilli()

@@ -200,7 +200,7 @@ func (t *Tree) describePredecessor(r *Record, q *Registration) *proto.Predecesso
 	}
 	loses := CheckRegistered(q.Path, q.Value) != nil && CheckRegistered(q.Path, []byte(s.Address)) == nil
 	return &proto.Predecessor{
-		Address: fmt.Sprintf("%.300s", s.Address), Owner: t.ownerOf(s.Session), Abandoned: t.isAbandoned(s.Session),
+		Address: CutText(s.Address, 300), Owner: t.ownerOf(s.Session), Abandoned: t.isAbandoned(s.Session),
 		Replaceable: statusOfValue(q.Path, q.Value).Address != s.Address && !loses,
 	}
 }
@@ -216,7 +216,7 @@ func (w *wantedFile) describe(answer *proto.RegistrationState, drains Drains) {
 	switch {
 	case w.isDrained:
 		answer.State, answer.AgainMS = string(Drained), markInterval.Milliseconds()
-		answer.Reason = fmt.Sprintf("%.*s", origin.MaxReason, drains[0].Reason)
+		answer.Reason = CutText(drains[0].Reason, origin.MaxReason)
 	case w.failure != "":
 		answer.State, answer.Reason = string(Unhealthy), w.failure
 	default:

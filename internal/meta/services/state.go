@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 )
 
 // State says whether a service's clients are directed to an instance, and why. Scripts and alerts depend
@@ -66,8 +67,8 @@ type DrainMark struct {
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`
 	// TimeLeftMS is the time until the last drain expires, or nil if one has no TTL.
-	TimeLeftMS *int64 `json:"time_left_ms,omitempty"`
-	Drains     Drains `json:"drains"`
+	TimeLeftMS *int64        `json:"time_left_ms,omitempty"`
+	Drains     []proto.Drain `json:"drains"`
 }
 
 // Status returns what the files of an instance say. It alone decides on the state and its reason.
@@ -100,8 +101,8 @@ func (r *Record) Status() Status {
 	switch {
 	case r.DrainMark.Exists():
 		all := r.Drains()
-		s.DrainMark = &DrainMark{By: all[0].By, Time: all[0].Time, TimeLeftMS: r.markTimeLeftMS(), Drains: all}
-		s.State, s.Reason = Drained, all[0].Reason
+		s.DrainMark = &DrainMark{By: all[0].By, Time: all[0].Time, TimeLeftMS: r.markTimeLeftMS(), Drains: all.Public()}
+		s.State, s.Reason = Drained, s.DrainMark.Drains[0].Reason
 		if r.IsRegistered() && !r.ConfirmsDrain() {
 			s.State = Draining
 		}

@@ -46,7 +46,7 @@ func TestRestoreAfterLossOfAllMachines(t *testing.T) {
 	credential, _ := must("doozer", "user", "add", "web", "@app")
 	set(t, h.c, "/ctl/quota/app", client.Missing, "1kB")
 	set(t, h.c, "/ctl/lease", client.Clobber, "7s")
-	must("doozer", "drain", "-f", "-m", "new disk", "-ttl", "1h", "/app/server")
+	must("doozer", "drain", "-new", "-m", "new disk", "-ttl", "1h", "/app/server")
 	set(t, h.c, "/app/port", client.Missing, "80")
 	untilInBackup("/app/port")
 	id := h.clusterID(t)

@@ -71,8 +71,8 @@ var routes = map[string]route{
 
 	"GET /v1/services":            {fields: "service=directory tag=text gone local"},
 	"GET /v1/prometheus-sd":       {fields: "service=directory dir=directory"},
-	"POST /v1/drains/{path...}":   {fields: "host=text ttl force id Doozer-Reason"},
-	"DELETE /v1/drains/{path...}": {fields: "host=text id Doozer-Reason"},
+	"POST /v1/drains/{path...}":   {fields: "host=text ttl force new dry-run id Doozer-Reason"},
+	"DELETE /v1/drains/{path...}": {fields: "host=text dry-run id Doozer-Reason"},
 
 	"PUT /v1/instances/{path...}": {
 		fields: "session! check since=rev take keep dry-run Doozer-Check-Output", body: (*Source).Value,

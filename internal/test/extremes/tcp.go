@@ -81,6 +81,14 @@ var verbs = map[string]struct {
 			Keep: s.OneIn(8), DryRun: s.OneIn(8),
 		})
 	}},
+	"DRAIN": {Ordinary, func(s *Source, q *request) {
+		d := proto.DrainRequest{
+			Host: OneOf(s, "", "h1", s.Text(300)), End: s.OneIn(2), Reason: s.Text(800), TTLMS: OneOf(s, 0, 1000, s.Rev()),
+			Force: s.OneIn(2), New: s.OneIn(2), DryRun: s.OneIn(4),
+		}
+		s.Repeat(100, func() { d.Paths = append(d.Paths, s.Path()) })
+		q.Value = toJSON(d)
+	}},
 	"PROGRESS": {Ordinary, func(s *Source, q *request) {
 		s.Repeat(1024, func() { q.Value = binary.AppendUvarint(q.Value, uint64(s.Number())) })
 	}},

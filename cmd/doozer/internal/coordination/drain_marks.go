@@ -11,71 +11,46 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/undocmd"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/proto"
 )
 
-// markChange is the part in which drain and undrain differ.
-type markChange interface {
-	// prepare reads the instances, and returns an error if one of them must not be changed.
-	prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error)
-	// addSteps adds to txn the steps, if any, that drain or undrain r, an instance that the method
-	// prepare has read.
-	addSteps(r *services.Record, txn *client.Txn)
-	// writesFor reports whether the transaction steps that drain or undrain r include a write.
-	writesFor(r *services.Record) bool
-	// preview prints what the steps for an instance would do.
-	preview(inv *subcmd.Invocation, r *services.Record) error
+// drainReporter is the part in which the output of drain and undrain differs.
+type drainReporter interface {
+	// preview prints what a dry run would do to an instance.
+	preview(inv *subcmd.Invocation, in proto.DrainedInstance) error
 	// isSettled reports whether the wait for an instance's server to react to the drain or undrain is
 	// over.
 	isSettled(r *services.Record) bool
-	// report prints the result for an instance, or returns it as an error.
-	report(inv *subcmd.Invocation, r *services.Record) error
+	// report prints the result for an instance, whose files are now r, or returns it as an error.
+	report(inv *subcmd.Invocation, in proto.DrainedInstance, r *services.Record) error
 }
 
-// markPlan is what a drain or an undrain does to the mark of one instance.
-type markPlan struct {
-	services.DrainChange
-	mark *services.Mark // the mark after the change; nil if it is deleted
-}
-
-// markPlans maps the path of each instance to its latest plan.
-type markPlans map[string]markPlan
-
-func (all markPlans) add(file string, change services.DrainChange) error {
-	mark, err := change.Mark()
-	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+// sendDrains sends a request. The node's refusal of an instance becomes an error with only the node's text.
+func sendDrains(ctx context.Context, inv *subcmd.Invocation, q proto.DrainRequest) (*proto.DrainResult, error) {
+	c := inv.Writer()
+	if q.DryRun {
+		c = inv.Client
 	}
-	all[file] = markPlan{change, mark}
-	return nil
+	result, err := c.ChangeDrains(ctx, q)
+	switch refusal, isRefusal := errors.AsType[*client.Error](err); {
+	case !isRefusal || refusal.Detail == "":
+	case refusal.Reason == proto.ReasonNotDrainable:
+		err = subcmd.UsageError(refusal.Detail)
+	case errors.Is(err, client.ErrIsDir), errors.Is(err, client.ErrNotDir):
+		err = subcmd.ErrorLike(&client.Error{Code: refusal.Code}, "%s", refusal.Detail)
+	}
+	return result, err
 }
 
-// addSteps adds the steps that write or delete the mark of r. They fail if the mark has changed since r was
-// read.
-func (p markPlan) addSteps(r *services.Record, txn *client.Txn) {
-	file := ctl.Drained + r.Path
-	if p.mark == nil {
-		txn.Del(file, r.DrainMark.Rev)
-		return
+// plainFileErrors returns an error for each file at a drained host that has no session, and so stays listed.
+func plainFileErrors(result *proto.DrainResult) (refused []error) {
+	for _, file := range result.PlainFiles {
+		refused = append(refused, subcmd.UsageError(services.PlainFileError(file).Error()))
 	}
-	txn.Check(file, r.DrainMark.Rev).SetWithNote(file, client.Clobber, p.mark.Value, p.mark.Note)
-	if p.mark.TTL > 0 {
-		txn.Set(ctl.Links+file, client.Clobber, ctl.FormatLifetime(p.mark.TTL))
-	} else {
-		txn.Del(ctl.Links+file, client.Clobber)
-	}
+	return refused
 }
-
-// These constants limit the instances that change atomically in one transaction. The rest follow in
-// further transactions.
-const (
-	instanceSteps  = 9                                     // the most steps that an instance adds
-	batchInstances = client.MaxSteps / (instanceSteps - 1) // as a rule, an instance has only one of its two files
-	// A transaction takes no more instances once the values that it rewrites reach batchBytes.
-	batchBytes = 64 << 10
-)
 
 // The polling interval of awaitServers starts at firstLookPause, and doubles up to longestLookPause.
 const (
@@ -86,44 +61,25 @@ const (
 var errNoReaction error = subcmd.ExitError{Status: subcmd.ExitLate, Err: errors.New(
 	"its server has not reacted. It may be stalled, or the file may not be a registration")}
 
-// changeMarks drains or undrains service instances, waits for their servers to react, and prints each
-// result. The first failure determines the exit status. The parameter refused holds the errors of
-// instances that were rejected beforehand, to be reported with the others.
-func changeMarks(
-	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
-) error {
-	if len(files) > batchInstances { // validate all batches before the first one is written
-		if _, err := change.prepare(ctx, inv, files); err != nil {
-			return err
-		}
+// reportDrains waits for the servers of the instances that a request has changed, and prints each result. The
+// first failure determines the exit status.
+func reportDrains(ctx context.Context, inv *subcmd.Invocation, result *proto.DrainResult, change drainReporter) error {
+	var files []string
+	for _, in := range result.Instances {
+		files = append(files, in.Path)
 	}
-	changed, commitErr := 0, error(nil)
-	for changed < len(files) && commitErr == nil {
-		var n int
-		n, commitErr = commitMarks(ctx, inv, files[changed:min(changed+batchInstances, len(files))], change)
-		changed += n
-	}
-	if changed == 0 && commitErr != nil {
-		return commitErr
-	}
-	latest, readErr := awaitServers(ctx, inv, files[:changed], change)
+	latest, readErr := awaitServers(ctx, inv, files, change)
 
 	var failures []error
-	for i, file := range files {
-		var err error
-		switch r := latest[file]; {
-		case i >= changed:
-			err = fmt.Errorf("%s: %w", file, commitErr)
-		case r == nil:
-			err = fmt.Errorf("the mark of %s was changed, but the state of its server is unknown: %w", file, readErr)
-		default:
-			err = change.report(inv, r)
-		}
-		if err != nil {
+	for _, in := range result.Instances {
+		if r := latest[in.Path]; r == nil {
+			failures = append(failures,
+				fmt.Errorf("the mark of %s was changed, but the state of its server is unknown: %w", in.Path, readErr))
+		} else if err := change.report(inv, in, r); err != nil {
 			failures = append(failures, err)
 		}
 	}
-	failures, total := append(failures, refused...), len(files)+len(refused)
+	failures, total := append(failures, plainFileErrors(result)...), len(files)+len(result.PlainFiles)
 	if len(failures) == 0 || total == 1 {
 		return cmp.Or(failures...)
 	}
@@ -140,23 +96,12 @@ func changeMarks(
 
 const dryRunHelp = "print the instances whose marks would change, and write nothing"
 
-// previewMarks is the dry run of drain and undrain: it prints what would happen to each instance. Like
-// the dry runs of other verbs, it succeeds if it can show the plan, even if it has to report that the
-// plan would fail.
-func previewMarks(
-	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange, refused ...error,
-) error {
-	all, err := change.prepare(ctx, inv, files)
-	if err != nil {
-		return err
-	}
-	var written []string
-	for _, file := range files {
-		if err := change.preview(inv, all.At(file)); err != nil {
+// previewDrains prints the result of a dry run. Like the dry runs of other verbs, it succeeds if it can show the
+// plan, even if it has to report that the plan would fail.
+func previewDrains(inv *subcmd.Invocation, result *proto.DrainResult, change drainReporter) error {
+	for _, in := range result.Instances {
+		if err := change.preview(inv, in); err != nil {
 			return err
-		}
-		if change.writesFor(all.At(file)) {
-			written = append(written, file)
 		}
 	}
 	if err := inv.Out.Flush(); err != nil {
@@ -164,47 +109,13 @@ func previewMarks(
 	}
 
 	dryRun := undocmd.Command{Client: inv.Client, Program: "doozer", Errs: inv.Errs}
-	for _, err := range refused {
+	for _, err := range plainFileErrors(result) {
 		dryRun.ReportFailure(err)
 	}
-	return dryRun.ReportDenied(ctx, written)
-}
-
-// commitMarks validates all service instances in files, and drains or undrains the first n of them in
-// one transaction.
-func commitMarks(ctx context.Context, inv *subcmd.Invocation, files []string, change markChange) (n int, _ error) {
-	for range subcmd.Attempts {
-		all, err := change.prepare(ctx, inv, files)
-		if err != nil {
-			return 0, err
-		}
-		txn, bytes := new(client.Txn), 0
-		for n = 0; n < len(files) && bytes < batchBytes && txn.Len()+instanceSteps <= client.MaxSteps; n++ {
-			r := all.At(files[n])
-			change.addSteps(r, txn)
-			bytes += len(r.Listed.Value) + len(r.Unlisted.Value) + len(r.DrainMark.Value)
-		}
-
-		if txn.Len() > 0 {
-			_, err = inv.Writer().Commit(ctx, txn)
-		}
-		if err == nil {
-			return n, nil
-		}
-		if !errors.Is(err, client.ErrRevMismatch) {
-			return 0, err
-		}
+	if result.Denied != nil {
+		dryRun.ReportFailure(errors.New("this user may not write " + result.Denied[0]))
 	}
-	return 0, subcmd.Mismatchf("%s or another instance changes too often: its drain mark is unchanged; try again", files[0])
-}
-
-// wakeServer adds steps to txn that rewrite a registration's file unchanged, so that the registered
-// server notices a drain or undrain. The steps fail if the instance has changed since r was read.
-func wakeServer(r *services.Record, txn *client.Txn) {
-	txn.Check(r.Path, r.Listed.Rev).Check(ctl.Unhealthy+r.Path, r.Unlisted.Rev)
-	for _, f := range r.FilesToWake() {
-		txn.SetWithNote(f.Path, f.Rev, f.Value, client.Note(f.Fields))
-	}
+	return nil
 }
 
 // awaitServers waits for the servers of service instances to react to a drain or undrain, and returns
@@ -212,7 +123,7 @@ func wakeServer(r *services.Record, txn *client.Txn) {
 // before ctx ends, the result omits the instances that were still awaited. It polls, so it also works at
 // a node that has reached its limit of watches.
 func awaitServers(
-	ctx context.Context, inv *subcmd.Invocation, files []string, change markChange,
+	ctx context.Context, inv *subcmd.Invocation, files []string, change drainReporter,
 ) (services.Records, error) {
 	waitsFor := "the servers"
 	if len(files) == 1 {

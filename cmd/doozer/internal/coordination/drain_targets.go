@@ -12,7 +12,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/proto"
@@ -26,11 +25,6 @@ type drainTargets struct {
 	host      string // -host, as services.CanonicalHost returns it
 
 	byGlob map[string]services.Records // the instances that readOnce has read
-	// the instances at -host that have no session, and so cannot be unlisted by a drain
-	plainFiles []string
-	// aliases maps an instance at -host to its other host: that of its owner if -host is in its address,
-	// and vice versa. drain records it in the mark, so that "undrain -host h1" reverts "drain -host 10.0.0.1".
-	aliases map[string]string
 }
 
 func (t *drainTargets) addFlags(fs *flag.FlagSet) {
@@ -49,13 +43,13 @@ func (t *drainTargets) setHost(text string) error {
 	return nil
 }
 
-// find returns the paths of the instances, each once.
+// find returns the paths of the instances that the arguments name, each once. The node finds those of -host.
 func (t *drainTargets) find(ctx context.Context, inv *subcmd.Invocation, args []string) (files []string, _ error) {
 	switch {
 	case (t.host == "") == (len(args) == 0):
 		return nil, subcmd.UsageError("name either instances, as in web/a, or a machine with -host")
 	case t.host != "":
-		return t.findAtHost(ctx, inv)
+		return nil, nil
 	}
 
 	for _, arg := range args {
@@ -110,7 +104,7 @@ func (t *drainTargets) findNamed(ctx context.Context, inv *subcmd.Invocation, ar
 	case pathErr != nil:
 		return nil, pathErr
 	}
-	return []string{file}, checkNoDirectory(ctx, inv, file)
+	return []string{file}, t.checkUnknown(ctx, inv, file)
 }
 
 // readCandidates returns the instances that arg may name by address or in another spelling, as far as
@@ -195,21 +189,16 @@ func isOtherNameOf(name string, r *services.Record) bool {
 	return has != nil && has.Addr == want.Addr && has.Name == want.Name && (want.Port == 0 || want.Port == has.Port)
 }
 
-// checkNoDirectory returns an error if file is a directory of instances rather than one instance.
-func checkNoDirectory(ctx context.Context, inv *subcmd.Invocation, file string) error {
-	for _, dir := range []string{"", ctl.Unhealthy} {
-		switch _, rev, err := inv.Client.Stat(ctx, dir+file); {
-		case err != nil:
-			return err
-		case rev == client.Dir || file == services.DefaultDir:
-			return notInstanceError(file)
-		}
+// checkUnknown returns an error if undrain names a path that has neither a server nor a mark. The node would
+// accept it, as it accepts the deletion of a missing file. For a directory, the node's refusal is the error.
+func (t *drainTargets) checkUnknown(ctx context.Context, inv *subcmd.Invocation, file string) error {
+	if !t.isUndrain {
+		return nil
 	}
-	return nil
-}
-
-func notInstanceError(dir string) error {
-	return subcmd.ErrorLike(client.ErrIsDir, "%s is not an instance; to list its instances: doozer services %[1]s", dir)
+	if _, err := sendDrains(ctx, inv, proto.DrainRequest{Paths: []string{file}, End: true, DryRun: true}); err != nil {
+		return err
+	}
+	return subcmd.ErrorLike(client.ErrNoEnt, "%s is neither registered nor drained", file)
 }
 
 // warnOfHiddenInstances warns if the user's permissions can hide an instance from -host. Only the
@@ -225,75 +214,30 @@ func warnOfHiddenInstances(ctx context.Context, inv *subcmd.Invocation) error {
 	return nil
 }
 
-// findAtHost returns the service instances that are at the host of -host, or whose drain marks record
-// that host.
-func (t *drainTargets) findAtHost(ctx context.Context, inv *subcmd.Invocation) (files []string, _ error) {
-	all, err := t.readOnce(ctx, inv, allInstances)
-	if err != nil {
-		return nil, err
-	}
-	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, nil)
-	if err != nil {
-		return nil, err
+// reportHost tells the user which files -host has left out, and which it has found by their other host. It
+// returns an error if it has found none.
+func (t *drainTargets) reportHost(ctx context.Context, inv *subcmd.Invocation, result *proto.DrainResult) error {
+	if t.host == "" {
+		return nil
 	}
 	if err := warnOfHiddenInstances(ctx, inv); err != nil {
-		return nil, err
+		return err
 	}
-
-	// unknown lists the instances whose host cannot be determined: no server runs, the address is one
-	// like 0.0.0.0:80, or the value was too long to be recorded while the instance is unlisted. A mark with
-	// an alias has recorded both hosts of its instance.
-	var unknown []string
-	t.aliases = make(map[string]string)
-	for _, r := range all.Sorted() {
-		s := r.Status()
-		if s.Owner, err = ownerOf(ctx, sessions, s.Session); err != nil {
-			return nil, err
-		}
-		drains, hosts := r.Drains(), hostsOf(&s)
-		hasBothHosts := slices.ContainsFunc(drains, func(d services.Drain) bool { return d.Alias != "" })
-		switch isAtHost := slices.Contains(hosts, t.host); {
-		case drains.HasHost(t.host) && (t.isUndrain || !r.IsRegistered()):
-			files = append(files, r.Path)
-		case drains.HasAlias(t.host) && t.isUndrain:
-			drainedHost := drains.End(t.host).Ended[0].Host
-			inv.Report("%s was drained with -host %s, which %s stands for", r.Path, subcmd.QuotedWord(drainedHost), t.host)
-			files = append(files, r.Path)
-		case isAtHost && r.Listed.IsPlace():
-			inv.Warn("%s is left as it is: it is a contender's file in a lock or an election", r.Path)
-		case isAtHost && r.IsPlainFile() && !t.isUndrain:
-			t.plainFiles = append(t.plainFiles, r.Path)
-		case isAtHost || drains.HasAlias(t.host):
-			files = append(files, r.Path)
-			if i := slices.IndexFunc(hosts, func(host string) bool { return host != t.host }); isAtHost && i >= 0 {
-				t.aliases[r.Path] = hosts[i]
-			}
-		case s.Parsed == nil && !hasBothHosts && r.DrainMark.Exists() == t.isUndrain:
-			unknown = append(unknown, r.Path)
+	for _, in := range result.Instances {
+		if i := slices.IndexFunc(in.Ended, func(d proto.Drain) bool { return d.Alias == t.host }); i >= 0 && t.isUndrain {
+			inv.Report("%s was drained with -host %s, which %s stands for", in.Path, subcmd.QuotedWord(in.Ended[i].Host), t.host)
 		}
 	}
-
-	if unknown != nil {
+	for _, file := range result.Contenders {
+		inv.Warn("%s is left as it is: it is a contender's file in a lock or an election", file)
+	}
+	if unknown := result.WithoutHost; unknown != nil {
 		inv.Warn("-host leaves out %s without a known address, such as %s: see doozer services",
 			cli.Plural(len(unknown), "instance", "instances"), unknown[0])
 	}
-	if files == nil && t.plainFiles == nil {
-		return nil, subcmd.ErrorLike(client.ErrNoEnt,
+	if len(result.Instances)+len(result.PlainFiles) == 0 {
+		return subcmd.ErrorLike(client.ErrNoEnt,
 			"no instance that you can see has the host %s in its ADDRESS or OWNER: see doozer services", t.host)
 	}
-	return files, nil
-}
-
-// hostsOf returns the hosts at which a service instance may run: that of its address, and that of its
-// owner, as in server[71]@h1. If it has no address, its name is used instead, as in web/h1 or
-// web/10.0.0.1:80.
-func hostsOf(s *services.Status) []string {
-	hosts := []string{services.CanonicalHost(s.Instance)}
-	if s.Parsed != nil {
-		hosts[0] = services.CanonicalHost(s.Address)
-	}
-	if at := strings.LastIndexByte(s.Owner, '@'); at >= 0 {
-		hosts = append(hosts, services.CanonicalHost(s.Owner[at+1:]))
-	}
-	return hosts
+	return nil
 }

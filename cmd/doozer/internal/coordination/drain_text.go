@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
 )
 
 // describeDrain returns a drain for a list, as in "new disk (by ann, host h1, 2h left)".
-func describeDrain(d services.Drain) string {
+func describeDrain(d proto.Drain) string {
 	if d.Host == "" {
 		return explainDrain(d)
 	}
@@ -18,7 +18,7 @@ func describeDrain(d services.Drain) string {
 }
 
 // nameDrain returns a drain for a sentence, as in "the drain of the host h1: new disk (by ann, 2h left)".
-func nameDrain(d services.Drain) string {
+func nameDrain(d proto.Drain) string {
 	name := "the drain by name"
 	if d.Host != "" {
 		name = "the drain of the host " + d.Host
@@ -31,18 +31,18 @@ func nameDrain(d services.Drain) string {
 
 // explainDrain returns the reason of a drain with its author, further details and its remaining time, and
 // then the reasons and authors that it has replaced.
-func explainDrain(d services.Drain, details ...string) string {
+func explainDrain(d proto.Drain, details ...string) string {
 	if d.TimeLeftMS != nil {
 		details = append(details, formatTimeLeft(time.Duration(*d.TimeLeftMS)*time.Millisecond)+" left")
 	}
-	text := explainRequest(d.DrainRequest, details...)
+	text := explainRequest(d.DrainCause, details...)
 	for i := len(d.Earlier) - 1; i >= 0; i-- {
 		text += ", earlier: " + explainRequest(d.Earlier[i])
 	}
 	return text
 }
 
-func explainRequest(r services.DrainRequest, details ...string) string {
+func explainRequest(r proto.DrainCause, details ...string) string {
 	details = append([]string{"by " + cmp.Or(r.By, "an unknown author")}, details...)
 	return strings.TrimSpace(r.Reason + " (" + strings.Join(details, ", ") + ")")
 }

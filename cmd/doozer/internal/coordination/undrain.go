@@ -6,20 +6,19 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
 )
 
 // UndrainVerb is "doozer undrain".
 var UndrainVerb = subcmd.Verb{
 	Name: "undrain", Args: "[<instance>...]", Max: -1, Durable: true,
 	Brief: "put drained instances back into rotation",
-	Help: `Ends drains, and exits when the servers have noticed that. It takes the same
-names as "doozer drain". An instance returns when its last drain ends, and is
-listed once it is healthy.
+	Help: `Ends drains, and exits when that has taken effect. It takes the same names as
+"doozer drain". An instance returns when its last drain ends, and is listed once
+it is healthy.
 
     $ doozer undrain web/a
     /services/web/a is listed
@@ -38,18 +37,17 @@ listed once it is healthy.
 - Exit status 124: a server has not reacted within 15 s, or within -t.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		u := undrain{targets: drainTargets{isUndrain: true}, plans: make(markPlans)}
+		u := undrain{targets: drainTargets{isUndrain: true}}
 		u.targets.addFlags(fs)
 		fs.BoolVar(&u.isDryRun, "dry-run", false, dryRunHelp)
 		return u.run
 	},
 }
 
-// undrain is one run of "doozer undrain". It implements markChange.
+// undrain is one run of "doozer undrain". It implements drainReporter.
 type undrain struct {
 	targets  drainTargets
 	isDryRun bool
-	plans    markPlans
 }
 
 func (u *undrain) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -57,65 +55,46 @@ func (u *undrain) run(ctx context.Context, inv *subcmd.Invocation, args []string
 	if err != nil {
 		return err
 	}
-	if u.isDryRun {
-		return previewMarks(ctx, inv, files, u)
-	}
-	return changeMarks(ctx, inv, files, u)
-}
-
-func (u *undrain) prepare(ctx context.Context, inv *subcmd.Invocation, files []string) (services.Records, error) {
-	all, err := readInstances(ctx, inv, files...)
+	result, err := sendDrains(ctx, inv, proto.DrainRequest{
+		Paths: files, Host: u.targets.host, End: true, Reason: inv.Reason(), DryRun: u.isDryRun,
+	})
 	if err == nil {
-		err = readMarkAges(ctx, inv, all.Sorted())
+		err = u.targets.reportHost(ctx, inv, result)
 	}
-	if err != nil {
-		return nil, err
+	switch {
+	case err != nil:
+		return err
+	case u.isDryRun:
+		return previewDrains(inv, result, u)
 	}
-	for _, file := range files {
-		if err := u.plans.add(file, all.At(file).Drains().End(u.targets.host)); err != nil {
-			return nil, err
-		}
-		if all[file] != nil || u.targets.host != "" { // a drain that -host has found may have expired since
-			continue
-		}
-		// An error of Stat is ignored, since its result only selects the error message.
-		if _, rev, _ := inv.Client.Stat(ctx, ctl.Drained+file); rev == client.Dir {
-			return nil, notInstanceError(file)
-		}
-		return nil, subcmd.ErrorLike(client.ErrNoEnt, "%s is neither registered nor drained", file)
-	}
-	return all, nil
+	return reportDrains(ctx, inv, result, u)
 }
 
-func (u *undrain) writesFor(r *services.Record) bool {
-	plan := u.plans[r.Path]
-	return r.DrainMark.Exists() && (len(plan.Ended) > 0 || len(plan.Kept) == 0)
-}
-
-func (u *undrain) preview(inv *subcmd.Invocation, r *services.Record) error {
-	switch stays := reportUndrain(inv, r.Path, u.plans[r.Path].DrainChange, "would end"); {
-	case !r.DrainMark.Exists():
-		inv.Report("%s is not drained", r.Path)
-	case !stays:
-		return inv.Printf("%s would be undrained\n", r.Path)
+func (*undrain) preview(inv *subcmd.Invocation, in proto.DrainedInstance) error {
+	switch stays := reportUndrain(inv, in, "would end"); {
+	case stays:
+	case len(in.Ended) == 0:
+		inv.Report("%s is not drained", in.Path)
+	default:
+		return inv.Printf("%s would be undrained\n", in.Path)
 	}
 	return nil
 }
 
 // reportUndrain tells the user which drains of an instance end, and which remain. It reports whether any
 // remains. ends is the verb for the former.
-func reportUndrain(inv *subcmd.Invocation, file string, change services.DrainChange, ends string) (stays bool) {
-	for _, ended := range change.Ended {
-		inv.Report("%s: this %s %s", file, ends, nameDrain(ended))
+func reportUndrain(inv *subcmd.Invocation, in proto.DrainedInstance, ends string) (stays bool) {
+	for _, ended := range in.Ended {
+		inv.Report("%s: this %s %s", in.Path, ends, nameDrain(ended))
 	}
-	for _, text := range describeKept(file, change.Kept) {
-		inv.Warn("%s %s", file, text)
+	for _, text := range describeKept(in.Path, in.Kept) {
+		inv.Warn("%s %s", in.Path, text)
 	}
-	return len(change.Kept) > 0
+	return len(in.Kept) > 0
 }
 
 // describeKept says of each remaining drain of an instance how to end it.
-func describeKept(file string, drains services.Drains) (texts []string) {
+func describeKept(file string, drains []proto.Drain) (texts []string) {
 	for _, kept := range drains {
 		target := file
 		if kept.Host != "" {
@@ -126,29 +105,17 @@ func describeKept(file string, drains services.Drains) (texts []string) {
 	return texts
 }
 
-func (u *undrain) addSteps(r *services.Record, txn *client.Txn) {
-	if !u.writesFor(r) {
-		return
-	}
-	// An unregistered path has no server to wake, and may be a directory.
-	if u.plans[r.Path].mark == nil && r.IsRegistered() {
-		wakeServer(r, txn)
-	}
-	u.plans[r.Path].addSteps(r, txn)
-}
-
 func (*undrain) isSettled(r *services.Record) bool { return !r.ConfirmsDrain() || r.DrainMark.Exists() }
 
-func (u *undrain) report(inv *subcmd.Invocation, r *services.Record) error {
-	plan := u.plans[r.Path]
-	if now := r.Drains().End(u.targets.host); len(plan.Kept) == 0 && len(now.Ended) == 0 {
-		plan.Kept = now.Kept // an independent drain may have begun meanwhile
+func (u *undrain) report(inv *subcmd.Invocation, in proto.DrainedInstance, r *services.Record) error {
+	if now := r.Drains().End(u.targets.host); len(in.Kept) == 0 && len(now.Ended) == 0 {
+		in.Kept = now.Kept.Public() // an independent drain may have begun meanwhile
 	}
-	if len(plan.Ended) == 0 && len(plan.Kept) > 0 && u.targets.host == "" {
-		kept := strings.Join(describeKept(r.Path, plan.Kept), ". It also ")
+	if len(in.Ended) == 0 && len(in.Kept) > 0 && u.targets.host == "" {
+		kept := strings.Join(describeKept(r.Path, in.Kept), ". It also ")
 		return subcmd.Mismatchf("%s has no drain by name, and %s", r.Path, kept)
 	}
-	stays := reportUndrain(inv, r.Path, plan.DrainChange, "has ended")
+	stays := reportUndrain(inv, in, "has ended")
 	switch s := r.Status(); {
 	case stays:
 		return nil

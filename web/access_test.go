@@ -257,6 +257,7 @@ var asked = []struct {
 	{"GET /v1/stamp", "GET", "stamp", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
 	{"GET /v1/services", "GET", "services", "", access.Read},
+	{"GET /v1/instances", "GET", "instances?service=web", "", access.Read},
 	{"PUT /v1/instances/{path...}", "PUT", "instances/services/web/a?dry-run=1", "h:1", access.Write},
 	{"POST /v1/drains/{path...}", "POST", "drains/services/web/a?new=1", "", access.Write},
 	{"DELETE /v1/drains/{path...}", "DELETE", "drains/services/web/a", "", access.Write},

@@ -10,6 +10,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/store"
 )
 
 // expectRegistration sends a registration, and checks the state in its answer.
@@ -60,4 +61,37 @@ func TestRegisterOverHTTP(t *testing.T) {
 		got := call(t, "PUT", address, value)
 		assert.T(t, fmt.Sprint(got.status) == status && strings.Contains(got.body, text), request, got.status, got.body)
 	}
+}
+
+func TestListInstancesForCallers(t *testing.T) {
+	w := newServicesWriter(t)
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	list := func(query string) (l callersList) {
+		assert.Equal(t, nil, json.Unmarshal([]byte(body(t, get(t, url+"/v1/instances?service=web"+query))), &l))
+		return l
+	}
+	assert.Equal(t, []string{}, list("").Active)
+
+	w.set("/services/web/a", "10.0.0.1:80")
+	w.set("/services/web/b", `{"host":"h2:80","priority":1,"tags":["eu"]}`)
+	w.set("/services/web/c", "no address")
+	first := list("")
+	assert.Equal(t, []string{"10.0.0.1:80"}, first.Active)
+	assert.Equal(t, []bool{true, false, false},
+		[]bool{first.Instances[0].IsActive, first.Instances[1].IsActive, first.Instances[2].IsActive})
+	assert.Equal(t, []string{"h2:80"}, list("&tag=EU").Active)
+	assert.Equal(t, first.Active, list("&newer=0&wait=55").Active)
+	assert.Equal(t, first.Active, list("&newer=999999&wait=55").Active)
+
+	// Neither another service nor a write of the same value ends the wait.
+	next := make(chan callersList)
+	go func() { next <- list(fmt.Sprint("&wait=55&newer=", first.Rev)) }()
+	w.set("/services/db/a", "10.0.0.1:5432")
+	w.set("/services/web/a", "10.0.0.1:80")
+	w.apply(store.EncodeDel("/services/web/a", store.Clobber))
+	assert.Equal(t, []string{"h2:80"}, (<-next).Active)
+
+	assert.Equal(t, http.StatusBadRequest, call(t, "GET", url+"/v1/instances", "").status)
+	w.set(ctl.Begun, string(ctl.FormatBegun(ctl.Founding{Root: "old", Cluster: "new", Phase: ctl.PhaseServing})))
+	assert.Equal(t, http.StatusServiceUnavailable, call(t, "GET", url+"/v1/instances?service=web", "").status)
 }

@@ -60,6 +60,7 @@ func (s *Server) addRoutes() {
 		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
 		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
 		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
+		{"GET /v1/instances", proto.Request_WALK, (*request).listInstances},
 		{"PUT /v1/instances/{path...}", proto.Request_SET, (*request).registerInstance},
 		// The verb is DEL because SET would also allow a request body.
 		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstances},

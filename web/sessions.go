@@ -233,3 +233,19 @@ func (rq *request) parseSession(known ...string) (name string, q *query) {
 	q.err = cmp.Or(api.CheckSession(name), q.err)
 	return name, q
 }
+
+// stateBeforeWrite returns the present state. If an earlier attempt with the request's id has been applied,
+// it returns the state before that attempt, so that both get the same answer.
+func (rq *request) stateBeforeWrite() (store.View, error) {
+	if err := rq.syncUnless(false); err != nil {
+		return store.View{}, err
+	}
+	v := rq.cfg.Store.View()
+	if first, isRepeated := rq.cfg.Store.Outcome(rq.write.ID.Key); isRepeated {
+		var err error
+		if v, err = rq.cfg.Store.At(first.Rev - 1); err != nil {
+			return store.View{}, api.ErrOutcomeUnknown
+		}
+	}
+	return v, nil
+}

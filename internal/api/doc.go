@@ -11,6 +11,7 @@
 //	does a lock's holder get time to stop?         holders.go
 //	what does a watch cover, and when does it end? watch_open.go: OpenWatch
 //	which fields does an instance have?            instance_fields.go
+//	is an instance listed, or drained?             instances.go, drains.go
 //	may another client or watch begin?             limits.go: Limits
 //	how much memory may a user's clients take?     limits_memory.go: Ledger
 //	may a watch cross a recovery?                  watch_start.go: Watch

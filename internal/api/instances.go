@@ -164,8 +164,11 @@ func (in *Instances) awaitRecord(ctx context.Context, v store.View, path string,
 // commit makes the cluster apply all steps or none, and waits for the disks as the answer to any write does.
 func (in *Instances) commit(ctx context.Context, steps []store.Step, id store.WriteID) (rev int64, err error) {
 	w := in.Write
-	w.ID, w.NumbersSteps = id, true
+	w.ID, w.NumbersSteps, w.Holder = id, true, proto.Request_RUNS // a path can be that of a lock's holder
 	in.Outcome = Outcome{}
+	if steps, err = w.Plan(in.Store, steps); err != nil {
+		return 0, WithoutStep(err)
+	}
 	p, open, err := w.Prepare(in.Node, in.Store.View(), steps)
 	if err != nil {
 		return 0, WithoutStep(err)

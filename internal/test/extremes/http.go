@@ -74,6 +74,7 @@ var routes = map[string]route{
 	"POST /v1/drains/{path...}":   {fields: "host=text ttl force new dry-run id Doozer-Reason"},
 	"DELETE /v1/drains/{path...}": {fields: "host=text dry-run id Doozer-Reason"},
 
+	"GET /v1/instances": {fields: "service=directory tag=text newer=rev wait local"},
 	"PUT /v1/instances/{path...}": {
 		fields: "session! check since=rev take keep dry-run Doozer-Check-Output", body: (*Source).Value,
 	},

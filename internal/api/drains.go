@@ -116,12 +116,14 @@ func drainError(err error, changed int) error {
 	if changed == 0 {
 		return err
 	}
-	// Most errors promise that nothing was written.
+	// The codes and reasons of most errors promise that nothing was written. If the failure is temporary, a
+	// repetition of the request completes it.
 	p := ProblemOf(err)
-	return WithReason(proto.ReasonOutcomeUnknown, &Problem{
-		proto.Response_OTHER,
-		fmt.Sprintf("%s: the request has changed %d instances, and then failed for the others: %s",
-			proto.DetailOutcomeUnknown, changed, cmp.Or(p.Detail, err.Error())),
-		http.StatusGatewayTimeout,
-	})
+	detail := fmt.Sprintf("the request has changed %d instances, and then failed for the others: %s",
+		changed, cmp.Or(p.Detail, err.Error()))
+	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusGatewayTimeout {
+		return WithReason(proto.ReasonOutcomeUnknown,
+			&Problem{proto.Response_OTHER, proto.DetailOutcomeUnknown + ": " + detail, http.StatusGatewayTimeout})
+	}
+	return &Problem{proto.Response_OTHER, detail, http.StatusConflict}
 }

@@ -17,6 +17,14 @@ export function place(path) {
 }
 
 /**
+ * Adds to the address of a write that the page holds no lock. So the holder of a lock that the write takes gets time to stop.
+ * @param {string} what
+ */
+export const asOutsider = (what) => `${what}${what.includes("?") ? "&" : "?"}revoke=1`;
+
+const LOCK_HELD = "This would take a lock from a program that may still run. End its session in the view Services, or wait if it is already stopping.";
+
+/**
  * Throws the node's error BAD_PATH, with the cause, if no file can have a path.
  * @param {string} path
  * @param {AbortSignal} signal
@@ -57,7 +65,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
 // time limit, because the browser may have to ask the user for a secret.
 export async function write(path, bytes, rev, reason, signal) {
   const headers = rev ? { "If-Match": `"${rev}"` } : { "If-None-Match": "*" };
-  return revisionOf(await reason.requestWrite("PUT", place(path), { headers, body: bytes, signal }));
+  return revisionOf(await reason.requestWrite("PUT", asOutsider(place(path)), { headers, body: bytes, signal }));
 }
 
 // Asks the node whether "doozer edit" would question a new value. Returns { warning, line }; or, if it would not, {}
@@ -78,7 +86,7 @@ export async function checkEdit(path, bytes, signal) {
 
 // Deletes the file at a path if its revision is still rev.
 export async function remove(path, rev, reason) {
-  await reason.requestWrite("DELETE", place(path), { headers: { "If-Match": `"${rev}"` } });
+  await reason.requestWrite("DELETE", asOutsider(place(path)), { headers: { "If-Match": `"${rev}"` } });
 }
 
 // Performs a write, and returns a sentence about its outcome. changed is the sentence for a failed comparison.
@@ -103,6 +111,7 @@ export function explain(err) {
   if (kindOf(err) === "down") return NO_ANSWER;
   if (err.status === 401) return err.hasPrompted ? "The node has not accepted your login for this. Try again, and log in with a secret that may write." : LOGIN_REFUSED;
   if (err.reason === "PERMISSION_DENIED") return "Your permissions do not allow this.";
+  if (err.reason === "LOCK_HELD") return LOCK_HELD;
   if (lacksQuorum(err)) return NO_QUORUM;
   switch (err.error) {
     case "READONLY":

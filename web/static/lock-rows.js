@@ -129,14 +129,14 @@ export async function endSession(session, say, { by = session, named = by, dialo
   const [question, details] = [`End the session ${session}?`, ["Its locks and services end with it."]];
   const warnings = ["The holder may still run. It loses the lock when it hears from the cluster."];
   const when = element("select", "field");
-  when.append(new Option("When the holder has had time to stop", "1"), new Option("At once: I have stopped the holder", "0"));
+  when.append(new Option("When the holder has had time to stop", "revoke"), new Option("At once: I have stopped the holder", "now"));
   const field = element("label", "reason-field", "Pass its locks on");
   field.append(when);
   if (!(await confirmAction({ question, details, ...dialog, warnings, action: "End the session", field }))) return;
 
   say(`Ending the session of ${by}…`);
-  const query = new URLSearchParams({ revoke: when.value, ...conditions });
+  const query = new URLSearchParams({ [when.value]: "1", ...conditions });
   const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
-  const later = when.value === "1" ? " Its locks pass on within its lease and lock-delay." : "";
+  const later = when.value === "revoke" ? " Its locks pass on within its lease and lock-delay." : "";
   say(await attempt(`The session of ${by} has ended.${later}`, end, `The session of ${named} has changed meanwhile. No session was ended.`));
 }

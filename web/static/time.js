@@ -246,9 +246,22 @@ async function next({ glob, clients, has }, at) {
     return await new Promise((resolve, reject) => {
       const see = (e) => has(JSON.parse(e.data).path) && resolve(parseInt(e.lastEventId));
       for (const kind of ["set", "del"]) watch.addEventListener(kind, see);
-      watch.addEventListener("error", () => reject(new Error("the node is unreachable")));
+      for (const kind of ["end", "error"]) watch.addEventListener(kind, reject);
     });
+  } catch {
+    return bisect({ glob, clients }, at, newest.rev); // a watch does not cross a change of the user's permissions
   } finally {
     watch.close();
   }
+}
+
+// The revision of the first change after at, from the log. later is the revision of any change after at.
+async function bisect({ glob, clients }, at, later) {
+  while (later - at > 1) {
+    const middle = at + Math.floor((later - at) / 2);
+    const [last] = (await changesOf(glob, { before: middle + 1, clients, known: at })).changes;
+    if (last && last.rev > at) later = last.rev;
+    else at = middle;
+  }
+  return later;
 }

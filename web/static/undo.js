@@ -2,7 +2,7 @@
 // sends the transactions as ordinary writes.
 
 import { ApiError, getJSON } from "./api.js";
-import { explain, read } from "./files.js";
+import { asOutsider, explain, read } from "./files.js";
 import { element } from "./line.js";
 import { Reason } from "./reason.js";
 import { difference } from "./shown.js";
@@ -75,7 +75,7 @@ export function compareStates({ is, was }) {
 // Writes the files of one transaction, all or none, and returns its revision.
 export async function commit({ note = "", tag = "", files }, reason = new Reason()) {
   const headers = { "Content-Type": "application/json", "Doozer-Note": note, ...(tag && { "Doozer-Tag": tag }) };
-  const answer = await reason.requestWrite("POST", "txn", { headers, body: JSON.stringify({ steps: files.flat() }) });
+  const answer = await reason.requestWrite("POST", asOutsider("txn"), { headers, body: JSON.stringify({ steps: files.flat() }) });
   return (await answer.json()).rev;
 }
 

@@ -44,7 +44,7 @@ address. "doozer undrain" puts it back.
   sets any mark. A script needs -f. Concurrent drains cannot empty a service.
 - It refuses a file that belongs to no session: delete that file instead.
 - -host also drains a server that registers at the host later, if you may write
-  its path. A server with a library of release 1.11.0 does not inherit a drain.
+  its path.
 - -host searches only what you may read in /services. It fails for a file
   without a session, and drains the other instances.
 - Exit status 22: no server is registered under a name, or -host matches no

@@ -128,11 +128,11 @@ func (w *twins) compare(q *ask, about string) (denied bool) {
 	return false
 }
 
-// answers returns all responses to a request. A watch ends when it has sent the changes so far.
+// answers returns all responses to a request. A WAIT ends if there is no change so far.
 func (c *client) answers(q *ask) string {
 	c.tb.Helper()
 	c.send(q.tag(7))
-	if verb := q.m.GetVerb(); verb == watch || verb == wait {
+	if q.m.GetVerb() == wait {
 		return c.changes(7)
 	}
 	var all strings.Builder
@@ -196,7 +196,8 @@ func TestUserCannotTellWhatIsHidden(t *testing.T) {
 
 // randomRead returns a request, and its path or glob.
 func randomRead(r *rand.Rand, last int64) (q *ask, about string) {
-	verb := []proto.Request_Verb{get, stat, getdir, walk, wait, watch}[r.IntN(6)]
+	const list, follow = proto.Request_LIST, proto.Request_FOLLOW
+	verb := []proto.Request_Verb{get, stat, getdir, walk, wait, watch, list, follow}[r.IntN(8)]
 	paths := slices.Concat(rightstest.Paths(), modelFiles, []string{
 		ctl.Links,
 		ctl.Links + "/d1",
@@ -210,7 +211,10 @@ func randomRead(r *rand.Rand, last int64) (q *ask, about string) {
 	about = paths[r.IntN(len(paths))]
 	q = a(verb).path(about)
 	switch {
-	case verb == wait, verb == watch:
+	case verb == wait:
+		return q.rev(1 + r.Int64N(last)), about
+	case verb == watch, verb == follow: // only a range of the past is read with today's rules
+		q.m.Until = &last
 		return q.rev(1 + r.Int64N(last)), about
 	case verb == getdir && r.IntN(2) == 0, verb == walk && r.IntN(2) == 0:
 		if q.offset(int32(r.IntN(5))); verb == walk {
@@ -323,14 +327,16 @@ func randomWrite(r *rand.Rand) (q *ask, steps []store.Step) {
 	return q, steps
 }
 
-// TestWatchesWhileRulesChange changes the rules while a watch sends transactions. The client
+// TestWatchesWhileRulesChange changes the right to write while a watch sends transactions. The client
 // receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {
 	runOnce(t)
 	modeltest.Run(t, 4, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		w := newTwins(t)
-		w.setRules("read /**")
+		own := []string{"read /*/**", "read /d1/**", "read /*/**\nnone /d1/**", "read /*/f1"}[seed%4] + "\nread /d3/last"
+		w.setRules(rightstest.Rules(own))
+		first := w.all.node.store.View().Applied() + 1
 		var history [][]store.Step
 		for range 3000 {
 			history = append(history, rightstest.RandomSteps(r))
@@ -341,27 +347,24 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		go func() {
 			defer close(ended)
 			file := rights.FilePath("u")
-			for range 300 {
-				rules := []string{"read /**", "read /d1/**", "read /**\nnone /d1/**", "read /*/f1"}[r.IntN(4)]
+			for i := range 200 {
+				rules := strings.ReplaceAll(own, "read", []string{"read", "write"}[i%2])
 				w.commit([]store.Step{
 					{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\n" + rules)},
 				})
 			}
-			w.commit([]store.Step{
-				{Kind: store.Set, Path: file, Rev: store.Clobber, Value: []byte(w.secret() + "\nread /**")},
-			})
-			w.commit([]store.Step{{Kind: store.Set, Path: "/last", Rev: store.Clobber}})
+			w.commit([]store.Step{{Kind: store.Set, Path: "/d3/last", Rev: store.Clobber}})
 		}()
 
-		w.user.send(a(watch).path("/**").rev(1).tag(7))
+		w.user.send(a(watch).path("/**").rev(first).tag(7))
 		var seen []store.Event
-		for len(seen) == 0 || seen[len(seen)-1].Path != "/last" {
+		for len(seen) == 0 || seen[len(seen)-1].Path != "/d3/last" {
 			got := w.user.recvOK()
 			seen = append(seen, store.Event{Path: got.GetPath(), Seqn: got.GetRev(), More: got.GetFlags()&more != 0})
 		}
 
 		<-ended
-		if err := rightstest.CheckWatch(w.all.node.store, "u", "/**", seen); err != nil {
+		if err := rightstest.CheckWatch(w.all.node.store, "u", "/**", first, seen[len(seen)-1].Seqn, seen); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	})

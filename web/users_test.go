@@ -318,9 +318,8 @@ func TestWaitForLockFollowsTheRules(t *testing.T) {
 	}
 }
 
-// New rules hold for open watches: the next change follows them, and a watch that can show nothing
-// more ends.
-func TestWatchFollowsTheRules(t *testing.T) {
+// A watch that can show nothing more ends with a denial.
+func TestWatchEndsWithItsLastPermission(t *testing.T) {
 	n := newUserNode(t, "read /app/**")
 	resp := get(t, n.url+"/v1/watch?glob=/app/**", "Authorization", basic("deploy", userPassword))
 	defer resp.Body.Close()
@@ -336,19 +335,15 @@ func TestWatchFollowsTheRules(t *testing.T) {
 
 	n.ask("rw", "PUT", "/v1/files/app/keys/tls", "2")
 	assert.T(t, strings.Contains(next(), "/app/keys/tls"))
-	n.setRules("read /app/port")
-	n.ask("rw", "PUT", "/v1/files/app/keys/tls", "3")
-	n.ask("rw", "PUT", "/v1/files/app/port", "2")
-	assert.T(t, strings.Contains(next(), "/app/port"))
 	n.setRules("read /other")
 	assert.Equal(t, `data: {"error":"OTHER","detail":"permission denied","reason":"PERMISSION_DENIED"}`, next())
 	assert.Equal(t, "the end", next())
 }
 
-// A watch that asks for it ends when its user may read other files, also if it was disconnected.
+// A watch ends when its user may read other files, also if it was disconnected.
 func TestWatchUntilRightsChange(t *testing.T) {
 	n := newUserNode(t, "read /app/**")
-	header := []string{"Authorization", basic("deploy", userPassword), "Doozer-Until", "rights-change"}
+	header := []string{"Authorization", basic("deploy", userPassword)}
 	next := watch(t, n.url, "?glob=/app/**", header...)
 	n.setRules("write /app/**\nread /other")
 	n.ask("rw", "PUT", "/v1/files/app/port", "2")
@@ -365,16 +360,16 @@ func TestWatchUntilRightsChange(t *testing.T) {
 
 	next = watch(t, n.url, fmt.Sprint("?glob=/app/**&rev=", n.node.View().Applied()), header...)
 	assert.Equal(t, "set", next().kind)
-	header[3] = "tomorrow"
-	assert.Equal(t, http.StatusBadRequest, call(t, "GET", n.url+"/v1/watch", "", header...).status)
 }
 
-// TestWatchesWhileRulesChange changes the rules while a watch sends transactions, and breaks its
+// TestWatchesWhileRulesChange changes the right to write while a watch sends transactions, and breaks its
 // connection again and again. The client receives each change that it may see once.
 func TestWatchesWhileRulesChange(t *testing.T) {
 	modeltest.Run(t, 4, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 9))
-		n := newUserNode(t, "read /**")
+		own := []string{"read /*/**", "read /d1/**", "read /*/**\nnone /d1/**", "read /*/f1"}[seed%4] + "\nread /d3/last"
+		n := newUserNode(t, own)
+		before := n.node.View().Applied()
 		for range 2000 {
 			n.commit(rightstest.RandomSteps(r))
 		}
@@ -382,16 +377,15 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			for range 300 {
-				n.setRules([]string{"read /**", "read /d1/**", "read /**\nnone /d1/**", "read /*/f1"}[r.IntN(4)])
+			for i := range 200 {
+				n.setRules(strings.ReplaceAll(own, "read", []string{"read", "write"}[i%2]))
 			}
-			n.setRules("read /**")
-			n.commit([]store.Step{{Kind: store.Set, Path: "/last", Rev: store.Clobber}})
+			n.commit([]store.Step{{Kind: store.Set, Path: "/d3/last", Rev: store.Clobber}})
 		}()
 
 		lengths := rand.New(rand.NewPCG(seed, 10))
 		var parts [][]store.Event
-		for last, id := "", "0"; last != "/last"; {
+		for last, id := "", fmt.Sprint(before); last != "/d3/last"; {
 			var part []store.Event
 			part, id = n.readWatch(id, 1+lengths.IntN(200))
 			parts = append(parts, part)
@@ -399,7 +393,7 @@ func TestWatchesWhileRulesChange(t *testing.T) {
 		}
 
 		<-ended
-		if err := rightstest.CheckWatch(n.node.Store, "deploy", "/**", parts...); err != nil {
+		if err := rightstest.CheckWatch(n.node.Store, "deploy", "/**", before+1, n.node.View().Applied(), parts...); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	})
@@ -418,7 +412,7 @@ func (n *guardedNode) readWatch(id string, most int) (part []store.Event, last s
 	resp := get(n.t, n.url+"/v1/watch", "Authorization", basic("deploy", userPassword), "Last-Event-ID", id)
 	defer resp.Body.Close()
 	in := reader{in: bufio.NewReader(resp.Body)}
-	for len(part) < most && (len(part) == 0 || part[len(part)-1].Path != "/last") {
+	for len(part) < most && (len(part) == 0 || part[len(part)-1].Path != "/d3/last") {
 		ev, err := in.next()
 		assert.Equal(n.t, nil, err)
 		if ev.data == "" {

@@ -259,7 +259,7 @@ func positionAfter(ev *store.Event, from *visible.Changes) watchPosition {
 	p := watchPosition{rev: ev.Seqn}
 	if ev.More {
 		p.rev--
-		p.part, p.rules = from.Part()
+		p.part = from.Part()
 	}
 	return p
 }
@@ -365,12 +365,10 @@ func (w *watchStream) addBeat() {
 
 // watchPosition is a position in a watch. Before it are all changes up to revision rev, and part changes
 // of revision rev+1. part counts only the changes that the watch matches and that the client may see.
-// For a user with rules, the field rules has the revision of the rules that applied. As an event id it
-// is "41", or "41.2" after two changes of revision 41 if more follow, or "41.2@17" with rules.
+// As an event id it is "41", or "41.2" after two changes of revision 41 if more follow.
 type watchPosition struct {
-	rev   int64
-	part  int
-	rules int64
+	rev  int64
+	part int
 
 	// isOfDir says that the watch has begun on a directory. The id then ends with a slash. Only a node of release
 	// 1.11.0 needs that: during a roll, it would otherwise resume the watch as that of one file.
@@ -391,9 +389,6 @@ func (p watchPosition) appendTo(b []byte) []byte {
 	b = strconv.AppendInt(b, p.lastRev(), 10)
 	if p.part > 0 {
 		b = strconv.AppendInt(append(b, '.'), int64(p.part), 10)
-		if p.rules != 0 {
-			b = strconv.AppendInt(append(b, '@'), p.rules, 10)
-		}
 	}
 	if p.isOfDir {
 		b = append(b, '/')
@@ -401,20 +396,22 @@ func (p watchPosition) appendTo(b []byte) []byte {
 	return b
 }
 
+// parsePosition reads an event id. A node of release 1.11.0 can append "@" and the revision of the user's rules
+// to the part, which has no meaning here: a watch whose rules have changed is not resumed.
 func parsePosition(id string) (watchPosition, error) {
 	numbers, isOfDir := strings.CutSuffix(id, "/")
-	rev, part, cut := strings.Cut(numbers, ".")
+	rev, part, hasPart := strings.Cut(numbers, ".")
 	n, err := strconv.ParseUint(rev, 10, 63)
-	p := watchPosition{rev: int64(n), isOfDir: isOfDir}
-	if cut && err == nil {
-		p.rev--
-		part, rules, _ := strings.Cut(part, "@")
+	p := watchPosition{rev: int64(n)}
+	if hasPart && err == nil {
+		part, _, _ = strings.Cut(part, "@")
+		p.rev, numbers = p.rev-1, rev+"."+part
 		p.part, err = strconv.Atoi(part)
-		p.rules, _ = strconv.ParseInt(rules, 10, 64) // the comparison below finds errors
 	}
-	if err != nil || p.rev < 0 || p.rules < 0 || p.String() != id {
+	if err != nil || p.rev < 0 || p.String() != numbers {
 		return watchPosition{}, badRequest("Last-Event-ID is %.40q, which is not a valid event id", id)
 	}
+	p.isOfDir = isOfDir
 	return p, nil
 }
 
@@ -436,7 +433,7 @@ func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpe
 	if !who.User().MaySearch(spec.glob) {
 		return nil, nil, rights.ErrDenied
 	}
-	if err := s.checkReached(ctx, max(spec.after.rev, spec.after.rules)); err != nil {
+	if err := s.checkReached(ctx, spec.after.rev); err != nil {
 		return nil, nil, err
 	}
 	if err := api.CheckSeen(s.cfg.Store.View(), spec.seen); err != nil {
@@ -448,19 +445,6 @@ func (s *Server) openWatch(ctx context.Context, who *rights.Login, spec watchSpe
 	if err != nil {
 		return nil, nil, err
 	}
-	w.SkipReceived(first, spec.after.part, s.userAt(who, spec.after))
+	w.SkipReceived(first, spec.after.part)
 	return w.Changes, w.Close, nil
-}
-
-// userAt returns the permissions that the user had when a watch reached position p, or the current
-// permissions if the history lacks those. They are needed to resume, because p.part counts only the
-// changes that the user could see.
-func (s *Server) userAt(who *rights.Login, p watchPosition) *rights.User {
-	if p.rules > 0 {
-		v, err := s.cfg.Store.At(max(p.rules, p.rev+1))
-		if u := rights.UserIn(v, who.Name()); err == nil && u.LatestRev() == p.rules {
-			return u
-		}
-	}
-	return who.User()
 }

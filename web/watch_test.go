@@ -160,13 +160,16 @@ func TestWatchesAreStreams(t *testing.T) {
 }
 
 func TestPlaces(t *testing.T) {
-	for _, id := range []string{"0", "1", "41", "41.1", "41.128", "41.1@17", "9223372036854775807"} {
+	for _, id := range []string{"0", "1", "41", "41.1", "41.128", "9223372036854775807"} {
 		p, err := parsePosition(id)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, id, p.String())
 	}
+	ofRelease111, err := parsePosition("41.1@17/")
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "41.1/", ofRelease111.String())
 	for _, id := range []string{
-		"x", "-1", "01", "1.", "1.0", "1.-1", "0.1", "1.1.1", "1@x", "1@2", "1.1@", "1.1@0", "1.1@-1", "1.1@x", " 1",
+		"x", "-1", "01", "1.", "1.0", "1.-1", "0.1", "1.1.1", "1@x", "1@2", " 1",
 		"9223372036854775808", "-9223372036854775808.1",
 	} {
 		_, err := parsePosition(id)

@@ -153,11 +153,10 @@ func TestBadListsOfWatches(t *testing.T) {
 	for body, says := range map[string]string{
 		"[]":                                 "not a list of watches",
 		"{}":                                 "has no list",
-		watchList(good, `{"glob":"/a"}`):     "watch 1: the parameter after is",
+		watchList(good, `{"after":""}`):      "watch 1: the parameter after is",
 		watchList(watchAfter("a", 0)):        "watch 0: bad path",
 		watchList(`{"rev":1}`):               "rev",
 		watchList(`{"after":"1","seen":-1}`): "the parameter seen is -1",
-		watchList(`{"glob":"/a","after":"1","until":"x"}`):           "only be rights-change",
 		watchList(strings.Repeat(good+",", maxSharedWatches) + good): "not 1025",
 	} {
 		got := call(t, "POST", url+"/v1/watches", body)

@@ -2,20 +2,20 @@ package rightstest
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
 // CheckWatch compares the changes that a watch has sent to a user with the log of the store, which has
-// the changes of the user's rules, too. The watch must have caught up. parts are the changes that each
-// of its connections has received.
+// the changes of the user's rules, too. parts are the changes that each of its connections has received. A
+// glob without wildcards also stands for the paths below it.
 //
-// The user must have received each change that the rules have allowed from then on, and none that they
-// have never allowed since. No change may come twice, and the flag More has to be right for every change
-// but the last on each connection.
-func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) error {
+// From revision first up to revision until, the user must have received exactly the changes that the rules
+// allow, both at the start of the watch and at until. No change may come twice, and the flag More has to be
+// right for every change but the last on each connection.
+func CheckWatch(st *store.Store, user, glob string, first, until int64, parts ...[]store.Event) error {
 	sent := make(map[change]bool)
 	last := store.Event{}
 	for _, events := range parts {
@@ -33,7 +33,7 @@ func CheckWatch(st *store.Store, user, glob string, parts ...[]store.Event) erro
 			last = ev
 		}
 	}
-	return checkSent(st.Events(1, st.View().Applied(), nil), rights.FilePath(user), glob, sent)
+	return checkSent(st.Events(1, st.View().Applied(), nil), rights.FilePath(user), glob, first, until, sent)
 }
 
 // change identifies the change of a file.
@@ -44,24 +44,28 @@ type change struct {
 
 // checkSent compares the changes that a watch has sent with a log. The argument ruled is the path of the
 // file with the user's rules. checkSent empties the map sent.
-func checkSent(log []store.Event, ruled, glob string, sent map[change]bool) error {
-	rules := slices.DeleteFunc(slices.Clone(log), func(ev store.Event) bool { return ev.Path != ruled })
+func checkSent(log []store.Event, ruled, glob string, first, until int64, sent map[change]bool) error {
+	var atStart, atEnd Rules
 	for _, ev := range log {
-		wasSent := sent[change{ev.Seqn, ev.Path}]
-		delete(sent, change{ev.Seqn, ev.Path})
-		if !matches(glob, ev.Path) {
+		if ev.Path == ruled && ev.Seqn < first {
+			atStart = Rules(ev.Value)
+		}
+		if ev.Path == ruled && ev.Seqn <= max(until, first-1) {
+			atEnd = Rules(ev.Value)
+		}
+	}
+
+	for _, ev := range log {
+		isBelow := !strings.ContainsAny(glob, "*?") && strings.HasPrefix(ev.Path, glob+"/")
+		if ev.Seqn < first || !matches(glob, ev.Path) && !isBelow {
 			continue
 		}
-
-		for len(rules) > 1 && rules[1].Seqn <= ev.Seqn {
-			rules = rules[1:] // skip versions of the rules that no longer applied at ev's revision
-		}
-		agree := func(r store.Event) bool { return Rules(r.Value).MayRead(ev.Path) == wasSent }
+		wasSent := sent[change{ev.Seqn, ev.Path}]
+		delete(sent, change{ev.Seqn, ev.Path})
 		switch {
-		case slices.ContainsFunc(rules, agree):
-		case wasSent:
+		case wasSent && !(atStart.MayRead(ev.Path) && atEnd.MayRead(ev.Path)):
 			return fmt.Errorf("%s of revision %d was sent, and was hidden", ev.Path, ev.Seqn)
-		default:
+		case !wasSent && ev.Seqn <= until && (atStart.MayRead(ev.Path) || atEnd.MayRead(ev.Path)):
 			return fmt.Errorf("%s of revision %d was not sent", ev.Path, ev.Seqn)
 		}
 	}

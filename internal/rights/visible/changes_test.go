@@ -28,17 +28,17 @@ type watched struct {
 	pending []store.Event   // those that Next has returned
 	parts   [][]store.Event // those that were sent on each connection
 	at      position        // after the last of them
+	begun   int64           // the first revision of the watch, which all its connections continue
+	ended   int             // how many watches have ended with their rules
 
 	meanwhile func()      // is called while a change waits; nil: nothing happens then
 	awaited   store.Event // the latest one that waited
 }
 
-// position is the next revision for a watch, and how many of its changes the client has by which
-// rules.
+// position is the next revision for a watch, and how many of its changes the client has.
 type position struct {
-	rev   int64
-	part  int
-	rules int64
+	rev  int64
+	part int
 }
 
 const plainSecret = "a secret of twenty characters"
@@ -62,7 +62,7 @@ func newWatched(t *testing.T, glob, ruled string) *watched {
 	var ok bool
 	w.who, ok = w.users.Login("u", []byte(plainSecret))
 	assert.T(t, ok)
-	w.connect(glob)
+	w.begin(glob)
 	return w
 }
 
@@ -83,19 +83,47 @@ func (w *watched) setRules(rules string) {
 	w.commit(store.Step{Kind: store.Set, Path: rights.FilePath(w.ruled), Rev: store.Clobber, Value: []byte(rules)})
 }
 
+// begin checks the changes of the previous watch, and begins another one from now on, if the user may.
+func (w *watched) begin(glob string) {
+	w.check(glob, w.at.rev-1)
+	if !w.who.User().MaySearch(compile(w.t, glob)) {
+		w.setRules("read /**")
+	}
+	w.begun = w.st.View().Applied() + 1
+	w.at, w.parts = position{rev: w.begun}, nil
+	w.connect(glob)
+}
+
+// check compares the changes that the watch has sent with the log. It has to have all up to revision last.
+func (w *watched) check(glob string, last int64) {
+	if w.begun == 0 {
+		return
+	}
+	if err := rightstest.CheckWatch(w.st, w.ruled, glob, w.begun, last, w.parts...); err != nil {
+		w.t.Fatalf("glob %s: %v", glob, err)
+	}
+}
+
+// hasEnded reports whether err ends the watch, and then begins another one.
+func (w *watched) hasEnded(err error) bool {
+	if err == nil {
+		return false
+	}
+	assert.T(w.t, err == rights.ErrChanged || err == rights.ErrDenied, err)
+	w.ended++
+	w.begin(w.changes.glob.String())
+	return true
+}
+
 // connect continues the watch after the changes that the client has, as package web does.
 func (w *watched) connect(glob string) {
-	at := w.at
-	watch, err := w.st.Watch(compile(w.t, glob), at.rev)
+	g := compile(w.t, glob).AndBelow()
+	watch, err := w.st.Watch(g, w.at.rev)
 	assert.Equal(w.t, nil, err)
 	w.t.Cleanup(watch.Close)
-	w.changes, w.pending = NewChanges(watch, compile(w.t, glob), w.who), nil
-	if at.part > 0 {
-		v, err := w.st.At(max(at.rules, at.rev))
-		assert.Equal(w.t, nil, err)
-		w.changes.SkipReceived(at.rev, at.part, rights.UserIn(v, "u"))
-	}
-	w.parts = append(w.parts, nil)
+	w.changes, w.pending, w.parts = NewChanges(watch, g, w.who), nil, append(w.parts, nil)
+	w.changes.SkipReceived(w.at.rev, w.at.part)
+	w.hasEnded(w.changes.EndWithRights(w.st, w.at.rev))
 }
 
 // prepare calls Send for the pending changes.
@@ -108,7 +136,7 @@ func (w *watched) prepare() {
 		}
 		return nil
 	})
-	assert.Equal(w.t, nil, err)
+	w.hasEnded(err)
 }
 
 // send sends the next change, if there is one.
@@ -119,9 +147,7 @@ func (w *watched) send(r *rand.Rand) bool {
 			return false
 		}
 		events, err := w.changes.Next(nil, 1+r.IntN(5))
-		if err != nil {
-			assert.Equal(w.t, rights.ErrDenied, err)
-			w.connect(w.changes.glob.String())
+		if w.hasEnded(err) {
 			return false
 		}
 		if len(events) > 0 {
@@ -137,22 +163,21 @@ func (w *watched) send(r *rand.Rand) bool {
 	*part, w.pending = append(*part, ev), w.pending[1:]
 	w.at = position{rev: ev.Seqn + 1}
 	if ev.More {
-		w.at.rev = ev.Seqn
-		w.at.part, w.at.rules = w.changes.Part()
+		w.at = position{ev.Seqn, w.changes.Part()}
 	}
 	return true
 }
 
 // TestWatchWhileRulesChange changes the rules, and breaks connections, between any two changes that
-// a watch sends.
+// a watch sends. A watch has each change that its user may read, or it ends.
 func TestWatchWhileRulesChange(t *testing.T) {
-	sent := 0
+	sent, ended := 0, 0
 	modeltest.Run(t, 200, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 7))
-		glob := []string{"/**", "/d1/**", "/*/f1"}[r.IntN(3)]
+		glob := []string{"/**", "/d1/**", "/*/f1", "/d1", "/d2/f1"}[r.IntN(5)]
 		w := newWatched(t, glob, []string{"u", "@g"}[seed%2])
 		w.meanwhile = func() {
-			if r.IntN(5) == 0 {
+			if r.IntN(20) == 0 {
 				w.setRules(rightstest.RandomRules(r))
 			}
 		}
@@ -162,47 +187,43 @@ func TestWatchWhileRulesChange(t *testing.T) {
 			case 0, 1, 2:
 				w.commit(rightstest.RandomSteps(r)...)
 			case 3:
-				w.setRules(rightstest.RandomRules(r))
+				if r.IntN(3) == 0 {
+					w.setRules(rightstest.RandomRules(r))
+				}
 			case 4:
 				w.connect(glob)
 			default:
-				w.send(r)
+				if w.send(r) {
+					sent++
+				}
 			}
 		}
 
 		w.meanwhile = nil
-		w.setRules("read /**")
 		for w.send(r) {
 		}
-
-		for _, part := range w.parts {
-			sent += len(part)
-		}
-		if err := rightstest.CheckWatch(w.st, w.ruled, glob, w.parts...); err != nil {
-			t.Fatalf("seed %d, glob %s: %v", seed, glob, err)
-		}
+		w.check(glob, w.st.View().Applied())
+		ended += w.ended
 	})
-	assert.T(t, sent > 3000, sent)
+	assert.T(t, sent > 2000 && ended > 200, sent, ended)
 }
 
-// The rules show more from the moment between the selection of a change and its turn. The next
-// connection continues after it, and the client does not receive it again.
-func TestWatchContinuesAfterWiderRules(t *testing.T) {
-	w := newWatched(t, "/*", "u")
-	w.setRules("read /b\nread /c")
-	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"},
-		store.Step{Kind: store.Set, Path: "/c"})
-	w.meanwhile = func() {
-		w.meanwhile = nil
-		w.setRules("read /**")
+// A user's creation has hidden nothing, so a new user can watch the past. A user that was removed and added
+// again may have missed a change.
+func TestWatchFromBeforeItsUser(t *testing.T) {
+	w := newWatched(t, "/a", "u")
+	endsFrom := func(rev int64) error {
+		watch, err := w.st.Watch(compile(t, "/a"), rev)
+		assert.Equal(t, nil, err)
+		defer watch.Close()
+		return NewChanges(watch, compile(t, "/a"), w.who).EndWithRights(w.st, rev)
 	}
+	assert.Equal(t, nil, endsFrom(1))
 
-	r := rand.New(rand.NewPCG(1, 1))
-	assert.T(t, w.send(r))
-	w.connect("/*")
-	assert.T(t, w.send(r))
-	assert.Equal(t, "/b", w.parts[0][0].Path)
-	assert.Equal(t, "/c", w.parts[1][0].Path)
+	w.commit(store.Step{Kind: store.Del, Path: rights.FilePath("u"), Rev: store.Clobber})
+	w.setRules("read /**")
+	w.who, _ = w.users.Login("u", []byte(plainSecret))
+	assert.Equal(t, rights.ErrChanged, endsFrom(w.begun))
 }
 
 // A watch returns a very large revision in parts. Some changes of it are hidden, among them the
@@ -229,19 +250,20 @@ func TestWatchOfLargeRevision(t *testing.T) {
 			w.commit(steps...)
 		}
 
-		w.commit(store.Step{Kind: store.DelRange, Path: "/d", Rev: store.Clobber})
 		rules := []string{"read /d/**", "read /d/**\nnone /d/5*", "read /d/*7", "read /d/0*", "read /d/8*\nread /d/*9"}
-		w.setRules(rules[r.IntN(len(rules))])
+		own := rules[r.IntN(len(rules))]
+		w.setRules(own)
+		w.begin("/d/**")
+		w.commit(store.Step{Kind: store.DelRange, Path: "/d", Rev: store.Clobber})
 		for w.send(r) {
 			switch r.IntN(2000) {
 			case 0:
-				w.setRules(rules[r.IntN(len(rules))])
+				w.setRules(own + "\nwrite /other/" + fmt.Sprint(r.Int()))
 			case 1:
 				w.connect("/d/**")
 			}
 		}
-		if err := rightstest.CheckWatch(w.st, "u", "/d/**", w.parts...); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
+		assert.Equal(t, 0, w.ended)
+		w.check("/d/**", w.st.View().Applied())
 	})
 }

@@ -97,13 +97,7 @@ const (
 	pooledEvents = 768 // a larger buffer is dropped, since its next borrower would not pay for it
 )
 
-// batchBuffer is the memory for a batch of changes.
-type batchBuffer struct {
-	events  []store.Event
-	numbers []int
-}
-
-// batchBuffers has the *batchBuffer values of sleeping watches. Otherwise one burst of changes would
+// batchBuffers has the buffers, of type *[]store.Event, of sleeping watches. Otherwise one burst of changes would
 // multiply the memory of each watch for as long as it is open.
 var batchBuffers sync.Pool
 
@@ -112,8 +106,8 @@ func (c *Changes) borrowBuffer() {
 	if c.batch != nil {
 		return
 	}
-	if b, ok := batchBuffers.Get().(*batchBuffer); ok {
-		c.lent, c.batch, c.numbers = b, b.events, b.numbers
+	if b, ok := batchBuffers.Get().(*[]store.Event); ok {
+		c.lent, c.batch = b, *b
 	}
 }
 
@@ -124,10 +118,10 @@ func (c *Changes) returnBuffer() {
 	}
 	if cap(c.batch) <= pooledEvents {
 		if c.lent == nil {
-			c.lent = new(batchBuffer)
+			c.lent = new([]store.Event)
 		}
-		*c.lent = batchBuffer{c.batch, c.numbers[:0]}
+		*c.lent = c.batch
 		batchBuffers.Put(c.lent)
 	}
-	c.lent, c.batch, c.pending, c.numbers = nil, nil, nil, nil
+	c.lent, c.batch, c.pending = nil, nil, nil
 }

@@ -33,6 +33,7 @@ func (c *calls) Idle() (<-chan time.Time, error) { return nil, io.EOF }
 func TestReceive(t *testing.T) {
 	w := newWatched(t, "/*", "u")
 	w.setRules("read /a\nread /c\nread /d")
+	w.begin("/*")
 	w.commit(store.Step{Kind: store.Set, Path: "/a"}, store.Step{Kind: store.Set, Path: "/b"},
 		store.Step{Kind: store.Set, Path: "/c"})
 	w.commit(store.Step{Kind: store.Set, Path: "/d"})
@@ -54,6 +55,7 @@ func TestReceive(t *testing.T) {
 func TestIdleWatchDropsLargeBatch(t *testing.T) {
 	w := newWatched(t, "/*", "u")
 	w.setRules("read /*")
+	w.begin("/*")
 	var steps []store.Step
 	for _, name := range "abcdefgh" {
 		steps = append(steps, store.Step{Kind: store.Set, Path: "/" + string(name)})

@@ -34,12 +34,17 @@ func TestDirectoryStandsForItsFiles(t *testing.T) {
 	assert.T(t, strings.HasPrefix(next().data, `{"path":"/d/b"`))
 }
 
-// Otherwise a mirror would get the directory's later files, and lack the earlier ones.
-func TestWatchOfAFileKeepsItsMeaning(t *testing.T) {
+func TestWatchOfAPathFollowsFileAndDirectory(t *testing.T) {
 	w, url := loneNode(t, store.Config{})
+	next := watch(t, url, "?glob=/d")
+	w.set("/d2", "other")
 	w.set("/d/a", "one")
-	next := watch(t, url, "?glob=/d", "Last-Event-ID", "1")
 	w.del("/d/a")
 	w.set("/d", "two")
-	assert.T(t, strings.HasPrefix(next().data, `{"path":"/d",`))
+	for _, want := range []string{`{"path":"/d/a","rev":2,`, `{"path":"/d/a","rev":3}`, `{"path":"/d","rev":4,`} {
+		got := next().data
+		assert.T(t, strings.HasPrefix(got, want), got)
+	}
+	log := call(t, "GET", url+"/v1/changes?glob=/d", "").body
+	assert.Equal(t, 3, strings.Count(log, `"path"`), log)
 }

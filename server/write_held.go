@@ -126,7 +126,9 @@ func (c *conn) proposeHeld(writes []heldWrite) {
 			proposals = append(proposals, h.proposal)
 		}
 	}
-	c.cfg.Node.Propose(proposals)
-	c.cfg.Node.Hurry()
+	if len(proposals) > 0 {
+		c.cfg.Node.Propose(proposals)
+		c.cfg.Node.Hurry()
+	}
 	c.pc.Flush()
 }

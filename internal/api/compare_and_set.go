@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/store"
 )
 
@@ -40,7 +41,8 @@ const (
 // guard says how the node has checked one step for a deletion.
 type guard struct {
 	step        int32
-	isAppended  bool // the guard has a step of its own; otherwise it has replaced the client's step, which must fail
+	isAppended  bool // the guard has a step of its own
+	isReplaced  bool // the file is known to be deleted, so the client's step has become a check that must fail
 	isForgotten bool // the file is missing, and the history does not show since when
 }
 
@@ -108,25 +110,30 @@ func guardsNeedSync(v store.View, steps []store.Step) bool {
 	return room < len(guarded)
 }
 
-// planGuards returns the checks to append to steps, and what they stand for. If a guard without room would
-// fail, planGuards replaces its step by a check that must fail. So that outcome is recorded like any other.
-func planGuards(v store.View, steps []store.Step) (checks []store.Step, guards []guard) {
+// planGuards returns the checks to append to steps, and what they stand for. If a file is known to be deleted,
+// planGuards also replaces its step by a check that must fail. That needs no room, keeps the order of errors, and
+// the outcome is recorded like any other.
+func planGuards(v store.View, user *rights.User, steps []store.Step) (checks []store.Step, guards []guard) {
 	guarded, room := stepsToGuard(steps)
 	for n, i := range guarded {
 		s := &steps[i]
 		isMissing, known := v.IsMissingSince(s.Path, s.Rev)
 		g := guard{step: int32(i), isAppended: n < room, isForgotten: !known}
-		switch _, rev := v.Get(s.Path); {
-		case g.isAppended && isMissing:
+		if g.isAppended && isMissing {
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Missing})
-		case g.isAppended:
+		} else if g.isAppended {
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Clobber})
-		case rev == store.Missing && !isMissing:
-			*s = store.Step{Kind: store.Check, Path: s.Path, Rev: s.Rev} // no later file can have that revision
-		default:
-			continue
 		}
-		guards = append(guards, g)
+
+		if _, rev := v.Get(s.Path); rev == store.Missing && !isMissing {
+			g.isReplaced, _ = user.May(rights.Write, s.Path) // otherwise the step stays, and is denied
+		}
+		if g.isReplaced {
+			*s = store.Step{Kind: store.Check, Path: s.Path, Rev: s.Rev} // no later file can have that revision
+		}
+		if g.isAppended || g.isReplaced {
+			guards = append(guards, g)
+		}
 	}
 	return checks, guards
 }

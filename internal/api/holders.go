@@ -23,9 +23,11 @@ import (
 //   - So does the deletion of the holder's queue entry, if the session has no other file.
 //   - Any other change of that entry is refused with ErrLockHeld.
 //
-// The holder itself needs no time. Its writes have Request_SELF_HOLDS, and the session's file records that. A
-// session without that record may belong to a client that never says so. A write of its own user then counts
-// as the holder's, unless it has Request_RUNS.
+// The holder itself needs no time. Its writes have Request_SELF_HOLDS, and the files of its session and its
+// entries record that. A session without that record may belong to a client that never says so. A write of its
+// own user then counts as the holder's, unless it has Request_RUNS.
+//
+// A waiter's entry is an ordinary file. So a waiter gets no time if its turn comes between the plan and the write.
 
 // ErrLockHeld refuses a write that would take a lock from a holder which may still run.
 var ErrLockHeld = errors.New("the lock is held")
@@ -35,21 +37,30 @@ var errSessionChanged = fmt.Errorf("%w: %s", store.ErrRevMismatch, detailSession
 
 const detailSessionChanged = "a session that the write ends has just changed its lease"
 
-// holderNote is the note of a session's file whose holder identifies itself.
+// holderNote is the note of a session's file, and of its queue entries, if the holder identifies itself.
 const holderNote = "holder"
 
 // holderFields is the encoded holderNote.
 var holderFields = slices.Clip(origin.AppendNote(nil, []byte(holderNote)))
 
 // identifiesItself reports whether the holder of a session says so in all its writes. fields are those of the
-// session's file.
+// session's file, or of one of its entries.
 func identifiesItself(fields []byte) bool { return string(origin.Note(fields)) == holderNote }
 
-// recordHolder adds holderNote to the steps that begin or renew a session.
-func recordHolder(steps []store.Step) {
+// recordHolder adds holderNote to the steps that begin or renew the sender's own session, and to those that write
+// the entry of such a session. An entry can outlast its session.
+func (w *Write) recordHolder(v store.View, steps []store.Step) {
 	for i := range steps {
-		if s := &steps[i]; s.Kind == store.Set && len(s.Fields) == 0 && store.IsSession(s.Path) {
-			s.Fields = holderFields
+		switch s := &steps[i]; {
+		case s.Kind != store.Set || len(s.Fields) > 0:
+		case store.IsSession(s.Path):
+			if w.Holder == proto.Request_SELF_HOLDS {
+				s.Fields = holderFields
+			}
+		case !strings.HasPrefix(s.Path, ctl.Links+"/") && hasEntryName(s.Path):
+			if f, _ := v.File(ctl.Sessions + "/" + path.Base(s.Path)[:sessionLen]); identifiesItself(f.Fields) {
+				s.Fields = holderFields
+			}
 		}
 	}
 }
@@ -67,10 +78,12 @@ func stepsToEndHolder(s *store.Step) int {
 	return 0
 }
 
+// sessionLen is the length of a generated name of a session.
+const sessionLen = 26
+
 // hasEntryName reports whether a file is named as the queue entries of the libraries are. Few paths need the
 // regular expression of ctl.LockByName.
 func hasEntryName(file string) bool {
-	const sessionLen = 26
 	name := file[strings.LastIndexByte(file, '/')+1:]
 	return len(name) > sessionLen && name[sessionLen] == '-' && ctl.LockByName(file) != ""
 }
@@ -80,7 +93,8 @@ func (w *Write) mayTakeLocks(steps []store.Step) bool {
 	return w.Holder != proto.Request_SELF_HOLDS && w.Holder != proto.Request_STOPPED && !rights.IsDryRun(steps)
 }
 
-// isOtherThanHolder reports whether the sender is known not to hold a session. f is the session's file.
+// isOtherThanHolder reports whether the sender is known not to hold a session. f is the session's file, or
+// one of its entries.
 func (w *Write) isOtherThanHolder(f *store.File) bool {
 	if w.Holder == proto.Request_RUNS || identifiesItself(f.Fields) {
 		return true
@@ -150,9 +164,8 @@ func (w *Write) entryOfOther(v store.View, file string, s *store.Step) (e otherE
 		_, end := v.Get(ctl.Ended + "/" + e.session)
 		e.isStopping = end > 0 && lockqueue.RevokedTTL(v, e.session, end) != ""
 	}
-	// The record of the holder has ended with its session. A holder that has stopped names its token.
-	isLeaving := w.Holder != proto.Request_RUNS && s.Kind == store.Del && s.Rev == e.Token
-	return e, e.isStopping && !isLeaving
+	f, _ := v.File(file)
+	return e, e.isStopping && w.isOtherThanHolder(&f)
 }
 
 // heldByOther is entryOfOther for an entry that holds its lock. It ignores a file that the sender may not
@@ -173,14 +186,20 @@ func (w *Write) planHolders(v store.View, steps []store.Step) (added []store.Ste
 	if !w.mayTakeLocks(steps) {
 		return nil, 0, nil
 	}
-	writes := func(file string) bool {
-		return slices.ContainsFunc(steps, func(s store.Step) bool { return s.Path == file && !s.Kind.IsCheck() })
+	indexOf := func(kind store.StepKind, file string) int {
+		return slices.IndexFunc(steps, func(s store.Step) bool { return s.Kind == kind && s.Path == file })
 	}
 	revoke := func(session string) {
 		_, leaseRev := v.Stat(ctl.SessionLease(session))
 		r := lockqueue.Revocation{Session: session, Lease: LeaseOf(v, session), LeaseRev: leaseRev}
-		if step := r.Step(); !writes(step.Path) { // a client can write the revocation itself
-			added, wait = append(added, step), max(wait, r.TTL())
+		step := r.Step()
+		if indexOf(store.Set, step.Path) >= 0 { // the client writes the revocation itself
+			return
+		}
+		if wait = max(wait, r.TTL()); indexOf(store.Del, step.Path) >= 0 {
+			steps[indexOf(store.Del, step.Path)] = step
+		} else {
+			added = append(added, step)
 		}
 	}
 
@@ -200,11 +219,13 @@ func (w *Write) planHolders(v store.View, steps []store.Step) (added []store.Ste
 			if !ok {
 				continue
 			}
-			if s.Kind != store.Del || e.isStopping || len(lockqueue.OnlyEntries(v, e.session)) != 1 {
+			file := ctl.Sessions + "/" + e.session
+			endsSession := indexOf(store.Del, file) >= 0
+			if s.Kind != store.Del || e.isStopping || !endsSession && len(lockqueue.OnlyEntries(v, e.session)) != 1 {
 				return nil, 0, &store.StepError{Step: i, Err: e.refusal()}
 			}
 			*s = store.Step{Kind: store.Check, Path: s.Path, Rev: e.Token}
-			if file := ctl.Sessions + "/" + e.session; !writes(file) {
+			if !endsSession {
 				added = append(added, store.Step{Kind: store.Del, Path: file, Rev: store.Clobber})
 				revoke(e.session)
 			}
@@ -231,6 +252,9 @@ func (w *Write) heldInRange(v store.View, s *store.Step) (e otherEntry, ok bool)
 		return e, false
 	}
 	r := s.Range()
+	if _, rev := v.Get(links.String()); rev != store.Dir || !w.Who.User().MayDeleteRange(r) {
+		return e, false
+	}
 	v.Search(store.Search{Glob: links.OnlyBelow(), From: r.From, To: r.To}, func(link *store.File) bool {
 		file := ctl.Linked(link.Path)
 		if (ctl.LockOf(file, string(link.Value)) != "" || hasEntryName(file)) && r.Contains(file) {

@@ -81,14 +81,12 @@ func SyncError(err error) error {
 
 // Plan returns the steps for Prepare. It may change the argument.
 func (w *Write) Plan(st *store.Store, steps []store.Step) ([]store.Step, error) {
-	if w.Holder == proto.Request_SELF_HOLDS {
-		recordHolder(steps)
-	}
 	v := st.View()
+	w.recordHolder(v, steps)
 	var checks []store.Step
 	var guards []guard
 	if w.NoticesDeletions {
-		checks, guards = planGuards(v, steps)
+		checks, guards = planGuards(v, w.Who.User(), steps)
 	}
 	revocations, wait, err := w.planHolders(v, steps)
 	if err != nil {
@@ -98,7 +96,7 @@ func (w *Write) Plan(st *store.Store, steps []store.Step) ([]store.Step, error) 
 			return nil, w.withOwnNumber(err)
 		}
 	}
-	if guards == nil && revocations == nil {
+	if guards == nil && revocations == nil && wait == 0 {
 		return steps, nil
 	}
 	w.plan = &plan{ownSteps: len(steps), guards: guards, lockWait: wait}
@@ -121,8 +119,8 @@ func (p *plan) blame(err error) error {
 	}
 	isMismatch := errors.Is(at.Err, store.ErrRevMismatch)
 	for n, g := range p.guards { // the appended guards come first
-		switch {
-		case g.isAppended && at.Step != p.ownSteps+n, !g.isAppended && at.Step != int(g.step):
+		switch isOfGuard := g.isAppended && at.Step == p.ownSteps+n || g.isReplaced && at.Step == int(g.step); {
+		case !isOfGuard:
 		case isMismatch:
 			return g.err()
 		default:

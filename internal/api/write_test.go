@@ -51,6 +51,7 @@ type write struct {
 	durable           bool
 	id                string
 	stamp             []byte
+	holder            proto.Request_Holder
 }
 
 const (
@@ -223,6 +224,7 @@ func (n *recorder) Propose(ps []api.Proposal) {
 type answer struct {
 	code, reason, detail string
 	reasonKept, recorded bool
+	lockWaitMS           int64
 }
 
 // describe returns an answer, what the node has seen of the write, and the fields of the changes after a
@@ -299,7 +301,8 @@ func sendOverTCP(t *testing.T, n *recorder, w write) answer {
 	assert.T(t, ask(&proto.Request{Verb: proto.Request_ACCESS.Enum(), Value: []byte(w.secret())}).ErrCode == nil)
 
 	rq := &proto.Request{
-		Verb: proto.Request_TXN.Enum(), Durable: &w.durable, Reason: []byte(w.reason), CommandTag: []byte(w.tag),
+		Holder: &w.holder,
+		Verb:   proto.Request_COMMIT.Enum(), Durable: &w.durable, Reason: []byte(w.reason), CommandTag: []byte(w.tag),
 	}
 	if w.id != "" {
 		rq.Id, rq.Stamp = []byte(w.id), w.stamp
@@ -311,7 +314,7 @@ func sendOverTCP(t *testing.T, n *recorder, w write) answer {
 	}
 	r := ask(rq)
 	a := answer{
-		reason: r.GetReason(), detail: r.GetErrDetail(), recorded: r.GetRecorded(),
+		reason: r.GetReason(), detail: r.GetErrDetail(), recorded: r.GetRecorded(), lockWaitMS: r.GetLifetime(),
 		reasonKept: r.GetFlags()&int32(proto.Response_REASON_KEPT) != 0,
 	}
 	if r.ErrCode != nil {
@@ -337,6 +340,13 @@ func sendOverHTTP(t *testing.T, n *recorder, w write) answer {
 		query["id"], query["stamp"] = []string{w.id}, []string{hex.EncodeToString(w.stamp)}
 	}
 
+	switch w.holder {
+	case proto.Request_RUNS:
+		query.Set("revoke", "1")
+	case proto.Request_STOPPED:
+		query.Set("now", "1")
+	}
+
 	rq := httptest.NewRequest("POST", "http://localhost/v1/txn?"+query.Encode(), bytes.NewReader(body))
 	rq.RemoteAddr = "127.0.0.1:1"
 	rq.SetBasicAuth("", w.secret())
@@ -344,13 +354,19 @@ func sendOverHTTP(t *testing.T, n *recorder, w write) answer {
 	rq.Header.Set("Doozer-Reason", url.PathEscape(w.reason))
 	rq.Header.Set("Doozer-Note", base64.StdEncoding.EncodeToString([]byte(w.note)))
 	rq.Header.Set("Doozer-Tag", base64.StdEncoding.EncodeToString([]byte(w.tag)))
+	if w.holder == proto.Request_SELF_HOLDS {
+		rq.Header.Set("Doozer-Holder", "self")
+	}
 	r := httptest.NewRecorder()
 	s.ServeHTTP(r, rq)
 
-	var problem struct{ Error, Reason, Detail string }
+	var problem struct {
+		Error, Reason, Detail string
+		LockWaitMS            int64 `json:"lock_wait_ms"`
+	}
 	assert.Equal(t, nil, json.Unmarshal(r.Body.Bytes(), &problem))
 	return answer{
-		code: problem.Error, reason: problem.Reason, detail: problem.Detail,
+		code: problem.Error, reason: problem.Reason, detail: problem.Detail, lockWaitMS: problem.LockWaitMS,
 		reasonKept: r.Header().Get("Doozer-Reason-Kept") != "", recorded: r.Header().Get("Doozer-Recorded") != "",
 	}
 }

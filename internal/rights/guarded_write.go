@@ -99,10 +99,13 @@ func (u *User) mayStep(s *store.Step) bool {
 	case store.CompareRange:
 		ok = u.extentIn(Read, s.Range()) == Everywhere
 	case store.DelRange:
-		ok = u.extentIn(Write, s.Range()) == Everywhere
+		ok = u.MayDeleteRange(s.Range())
 	}
 	return ok
 }
+
+// MayDeleteRange reports whether the user may write every path of a range.
+func (u *User) MayDeleteRange(r store.Range) bool { return u.extentIn(Write, r) == Everywhere }
 
 // mayCreateMark reports whether a step creates the ctl.DeletionMark of a directory in which the user may
 // write a file. Without that mark, watches of etcd's API could miss that user's deletions. Other users

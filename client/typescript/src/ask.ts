@@ -1,6 +1,6 @@
 // How the library sends its own requests. A program can replace or implement `Client.ask`, and its version then sees all of them.
 import type { Answer } from "./answer.js";
-import type { File, Walk } from "./files.js";
+import type { File } from "./files.js";
 import type { Query, Request } from "./nodes.js";
 import type { SeenChanges } from "./seen.js";
 import type { Step } from "./steps.js";
@@ -21,32 +21,30 @@ export function ask(client: Asking, method: string, path: string, ...rest: [quer
   return (cheapVersions.get(client.ask) ?? client.ask).call(client, method, path, ...rest);
 }
 
-/** The members of `Client` that `callsUntil` uses. Its methods `get`, `walk` and `send` are called without a signal. */
+/** The members of `Client` that `callsUntil` uses. Its methods `get` and `send` are called without a signal. */
 interface Calls extends Asking {
   readonly timeout: number;
   readonly seenChanges: SeenChanges;
   get(path: string): Promise<File>;
-  walk(glob: string): Promise<Walk>;
-  send(steps: Step[], repeatable: boolean, timeout?: number, note?: Uint8Array): Promise<number>;
+  send(steps: Step[], repeatable: boolean, timeout?: number, note?: Uint8Array, now?: boolean): Promise<number>;
 }
 
 /**
- * The library's own implementations of `get`, `walk` and `send`. They use only the members of `Calls`, so `callsUntil` can call them with
- * another `this`.
+ * The library's own implementations of `get` and `send`. They use only the members of `Calls`, so `callsUntil` can call them with another
+ * `this`.
  */
 export const builtInCalls = new WeakSet<object>();
 
 /**
- * Returns versions of a client's `get`, `walk` and `send` whose requests are aborted by `signal`. Otherwise the requests of a closed
- * session or registration would keep the program alive during an outage. If the program has replaced one of these methods, its version is
- * called, although it cannot be aborted.
+ * Returns versions of a client's `get` and `send` whose requests are aborted by `signal`. Otherwise the requests of a closed session would
+ * keep the program alive during an outage. If the program has replaced one of these methods, its version is called, although it cannot be
+ * aborted.
  */
-export function callsUntil(client: Calls, signal: AbortSignal): Pick<Calls, "get" | "walk" | "send"> {
+export function callsUntil(client: Calls, signal: AbortSignal): Pick<Calls, "get" | "send"> {
   const askUntil: Asking["ask"] = (method, path, query, more) => ask(client, method, path, query, { ...more, signal });
   const receiverOf = (call: object) => (builtInCalls.has(call) ? { ask: askUntil, timeout: client.timeout, seenChanges: client.seenChanges } : client);
   return {
     get: (path) => client.get.call(receiverOf(client.get), path),
-    walk: (glob) => client.walk.call(receiverOf(client.walk), glob),
     send: (...given) => client.send.apply(receiverOf(client.send), given),
   };
 }

@@ -1,6 +1,6 @@
 import type { CallOptions } from "./abort.js";
-import { directoryOf } from "./address.js";
 import type { Answer } from "./answer.js";
+import { isOldNodes } from "./api_level.js";
 import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { ClientFile } from "./client_file.js";
@@ -9,16 +9,17 @@ import { findCluster } from "./environment.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
+import { directoryOf } from "./instance_fields.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
-import { checkAddresses, checkGlob, checkInstanceName, checkLease, checkOptionNames, checkSteps, isPlainObject, signalAfter, signalIn, warnOfSeconds } from "./slips.js";
+import { checkAddresses, checkGlob, checkInstanceName, checkLease, checkNow, checkOptionNames, checkSteps, isPlainObject, signalAfter, signalIn, warnOfSeconds, warnOnce } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
-import { commitSteps, compareAndWrite } from "./transaction.js";
+import { commitSteps, compareAndWrite, queryOfNow } from "./transaction.js";
 import { trusting } from "./transport.js";
 import { checkLifetime, checkOptions, decode, encode, type Value } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -36,6 +37,15 @@ declare module "./requester.js" {
 /** The options after a path. The type is wide, so that the call fits `map`. */
 // biome-ignore lint/suspicious/noExplicitAny: no other type accepts each signature
 type Trailing = [options?: CallOptions] | any[];
+
+/** The options of the calls that can delete a session, or the file of a lock. */
+export interface DeleteOptions extends CallOptions {
+  /**
+   * The holder of the lock has stopped, so the next one gets the lock at once. By default the node first gives the holder time to stop, or
+   * refuses the call with `Locked`.
+   */
+  now?: boolean;
+}
 
 export interface Options {
   /** A secret of the cluster, or of a user as in `deploy:secret`. The content of a secret file will do. */
@@ -157,41 +167,51 @@ export class Client {
   }
 
   /** Deletes a file, and returns the revision of that. `rev` works as in `set`. Without it, it is no error if there is no such file. */
-  async delete(path: string, options: { rev?: number } & CallOptions = {}): Promise<number> {
+  async delete(path: string, options: { rev?: number } & DeleteOptions = {}): Promise<number> {
     checkOptions(options, "rev: 7");
-    const signal = signalIn("delete", options, "rev");
-    return compareAndWrite(this, path, options.rev, { method: "DELETE", query: {}, repeatable: false, signal });
+    const signal = signalIn("delete", options, "rev", "now");
+    checkNow(options.now);
+    return compareAndWrite(this, path, options.rev, { method: "DELETE", query: queryOfNow(options.now), repeatable: false, signal });
   }
 
-  /** Does all steps at one revision, or none. `{ signal }` can follow the last step. */
-  commit(...steps: [...Step[], Required<CallOptions>]): Promise<number>;
+  /** Does all steps at one revision, or none. `{ signal, now }` can follow the last step. */
+  commit(...steps: [...Step[], DeleteOptions & (Required<CallOptions> | { now: boolean })]): Promise<number>;
   /** Does all steps at one revision, or none. */
   commit(...steps: Step[]): Promise<number>;
-  async commit(...given: (Step | CallOptions)[]): Promise<number> {
+  async commit(...given: (Step | DeleteOptions)[]): Promise<number> {
     const last = given[given.length - 1];
-    const signal = last && isPlainObject(last) && "signal" in last && !("op" in last) ? signalIn("commit", given.pop()) : undefined;
+    const hasOptions = last && isPlainObject(last) && ("signal" in last || "now" in last) && !("op" in last);
+    const options = hasOptions ? (given.pop() as DeleteOptions) : undefined;
+    const signal = signalIn("commit", options, "now");
+    checkNow(options?.now);
     checkSteps(given);
     signal?.throwIfAborted(); // a program's own `send` does not get the signal
-    return (signal ? callsUntil(this, signal) : this).send(given as Step[], false);
+    const calls = signal ? callsUntil(this, signal) : this;
+    return options?.now ? calls.send(given as Step[], false, undefined, undefined, true) : calls.send(given as Step[], false);
   }
 
-  /** Sends a transaction. One that is repeatable may be done twice if an answer is lost. The files that it sets get the note. */
-  async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array): Promise<number> {
-    return commitSteps(this, steps, { repeatable, timeout, note });
+  /**
+   * Sends a transaction. One that is repeatable may be done twice if an answer is lost. The files that it sets get the note. `now` is the
+   * option of `commit`.
+   */
+  async send(steps: Step[], repeatable: boolean, timeout = this.timeout, note?: Uint8Array, now?: boolean): Promise<number> {
+    return commitSteps(this, steps, { repeatable, timeout, note, now });
   }
 
-  /** Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. */
+  /**
+   * Returns the files that match a glob, and the revision at which they were so. To follow them, watch from the next revision on. Here and
+   * in `watch`, `follow` and `mirror`, a path without wildcards stands for itself and all files below it.
+   */
   async walk(glob = "/**", ...[options]: Trailing): Promise<Walk> {
     checkGlob("walk", glob);
-    const { files, rev } = await walkUntil(this, glob, signalAfter("walk", options));
-    return { files, rev };
+    return walkUntil(this, glob, signalAfter("walk", options));
   }
 
   /**
    * Yields every change of the files that match a glob, from the revision `rev` on, or from this call on. It continues at another
    * node when one fails, as soon as there is one, and leaves out nothing. The error `TooLate` means that no node has the next change
-   * any more, or that the cluster has recovered in a way that this watch cannot cross: then read the files again, or use `follow`,
-   * which does that.
+   * any more, that the user may read other files of the glob than before, or that the cluster has recovered in a way that this watch
+   * cannot cross: then read the files again, or use `follow`, which does that.
    */
   watch(glob = "/**", options: { rev?: number; signal?: AbortSignal } = {}): AsyncGenerator<Change, void, undefined> {
     checkOptions(options, "rev: 7");
@@ -203,7 +223,7 @@ export class Client {
   /** Is `watch` for a program that may have files already. */
   private watchAfter(glob: string, options: { rev?: number; signal?: AbortSignal }, progress: Progress, mayBeShort: boolean): AsyncGenerator<Change, void, undefined> {
     return this.nodes.closers.whileYielding(options.signal, (end) => {
-      const begun = Watch.begin(this, glob, { rev: options.rev, mayBeShort }, progress, end.signal);
+      const begun = Watch.begin(this, { glob }, { rev: options.rev, hasRead: progress.keepsCopy === true, mayBeShort }, progress, end.signal);
       if (options.rev === undefined) this.beginning.add(begun);
       const note = () => void this.beginning.delete(begun);
       begun.then(note, note); // next throws the error
@@ -243,7 +263,8 @@ export class Client {
 
   /**
    * Keeps the file `<service>/<name>` with a value, such as an address, until the registration is closed. With a health check, the
-   * file exists only while the service is healthy.
+   * file exists only while the service is healthy. Below /services, nodes refuse an address that no caller can connect to, such as
+   * 0.0.0.0:80, with the reason "UNUSABLE".
    */
   async register(service: string, name: string, value: Value, check?: HealthCheck, options: RegisterOptions = {}): Promise<Registration<Client>> {
     checkOptions(options, "background: true");
@@ -303,7 +324,7 @@ export class Client {
 
 const builtInWalk = Client.prototype.walk;
 cheapVersions.set(Client.prototype.ask, askCheaply);
-for (const call of [Client.prototype.get, builtInWalk, Client.prototype.send]) builtInCalls.add(call);
+for (const call of [Client.prototype.get, Client.prototype.send]) builtInCalls.add(call);
 
 // Helpers are functions: a private method would collide with that of a subclass, and one with "#" fails behind a Proxy.
 
@@ -337,8 +358,8 @@ async function afterWatches(beginning: Set<Promise<unknown>>, request: Request):
   return { ...request, timeout: request.timeout - (performance.now() - begun) };
 }
 
-async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk & { glob: string }> {
-  const walk = await readFiles(client, glob, { signal });
+async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk> {
+  const walk = await readFiles(client, { glob }, { signal });
   for (const file of walk.files) client.seenChanges.note(walk.rev, file);
   return walk;
 }
@@ -352,9 +373,7 @@ async function* followUntil(client: Client, watchAfter: Client["watchAfter"], gl
       const isFirst = !known;
       if (seen === undefined || !known) {
         // A program's own `walk` comes first, although it takes no signal.
-        const walk: Walk & { glob?: string } = await (client.walk === builtInWalk ? walkUntil(client, glob, signal) : client.walk(glob));
-        const { files, rev } = walk;
-        glob = walk.glob ?? glob;
+        const { files, rev } = await (client.walk === builtInWalk ? walkUntil(client, glob, signal) : client.walk(glob));
         const before = known ?? new Map<string, number>();
         [known, seen] = [new Map(files.map((file) => [file.path, file.rev])), rev];
         for (const path of before.keys()) if (!known.has(path) && !signal.aborted) yield { path, rev };
@@ -367,6 +386,7 @@ async function* followUntil(client: Client, watchAfter: Client["watchAfter"], gl
       }
     } catch (why) {
       if (why instanceof TooLate) seen = undefined;
+      else if (known && isOldNodes(why)) warnOnce(`the loop that follows ${glob} waits: ${why.message}`);
       else if (!signal.aborted && !(known && why instanceof Unavailable)) { // a watch throws that only before its first change
         end.abort();
         throw why;

@@ -1,6 +1,6 @@
 // The text of a mirror's saved copy. doc/proto.md describes it.
 
-import type { File } from "./files.js";
+import type { InstanceFields, InstanceFile } from "./instance_fields.js";
 import { valueIn } from "./values.js";
 import { newFile } from "./walk.js";
 
@@ -9,11 +9,13 @@ export interface Source {
   addresses: string[];
   glob: string;
   user: string;
+  /** True for a discovery, which uses the fields of instances. It can share a copy with a mirror of the same glob. */
+  instances?: boolean;
 }
 
 /** The files of a mirror at a revision. */
 export interface Snapshot {
-  files: Iterable<File>;
+  files: Iterable<InstanceFile>;
   rev: number;
   /** When a node last confirmed that the files were current, by `Date.now()`. */
   time: number;
@@ -60,7 +62,7 @@ export function* encodeCopy(source: Source, snapshot: Snapshot): Generator<strin
   let part = encodeHead(source, snapshot);
   let separator = "\n";
   for (const file of snapshot.files) {
-    part += separator + JSON.stringify({ path: file.path, rev: file.rev, ...encodeValue(file.value) });
+    part += separator + JSON.stringify({ path: file.path, rev: file.rev, ...encodeValue(file.value), instance: file.instance });
     separator = ",\n";
     if (part.length < partSize) continue;
     yield part;
@@ -104,13 +106,20 @@ export function decodeCopy(text: string, source: Source, answering: string): Sna
 
   const confirmed = typeof time === "string" ? Date.parse(time) : Number.NaN;
   if (!isRev(rev) || Number.isNaN(confirmed) || !Array.isArray(files)) throw new Error("it is damaged");
-  return { files: files.map((file) => decodeFile({ ...file })), rev, time: confirmed, cluster };
+  return { files: files.map((file) => decodeFile({ ...file }, source)), rev, time: confirmed, cluster };
 }
 
 const isRev = (rev: unknown): rev is number => Number.isSafeInteger(rev) && (rev as number) >= 0;
 
-function decodeFile({ path, rev, value, base64 }: Fields): File {
+/** Reports whether the key `instance` of a file is complete. Otherwise a discovery reads the file's value. */
+function isInstanceFields(told: unknown): told is InstanceFields {
+  const { unusable, address, host, port, priority, weight, rank, share, tags = [] }: Fields = Object(told);
+  if (unusable !== undefined) return typeof unusable === "string";
+  return [port, priority, weight, rank, share].every(Number.isInteger) && Array.isArray(tags) && [address, host, ...tags].every((text) => typeof text === "string");
+}
+
+function decodeFile({ path, rev, value, base64, instance }: Fields, source: Source): InstanceFile {
   const bytes = typeof base64 === "string" ? valueIn({ base64 }) : typeof value === "string" ? valueIn({ value }) : undefined;
   if (typeof path !== "string" || !path.startsWith("/") || !isRev(rev) || !bytes) throw new Error("it is damaged");
-  return newFile(path, bytes, rev);
+  return newFile(path, bytes, rev, source.instances && isInstanceFields(instance) ? instance : undefined);
 }

@@ -20,7 +20,7 @@ export class DoozerError extends Error {
 export class NotFound extends DoozerError {}
 /** The file has changed since the revision of the write, or a check has failed. Nothing was written. */
 export class Mismatch extends DoozerError {}
-/** The node no longer has this revision. Read the files again. */
+/** The node no longer has this revision, or the user's permissions for the watched files have changed. Read the files again. */
 export class TooLate extends DoozerError {}
 /** The secret is missing or wrong, or does not allow this. */
 export class Denied extends DoozerError {
@@ -29,9 +29,9 @@ export class Denied extends DoozerError {
 }
 /** A service has no active instance to pick. */
 export class NoInstance extends DoozerError {}
-/** Another session has the lock. */
+/** Another session has the lock. With the reason "LOCK_HELD", a write was refused because it would take a lock from a running holder. */
 export class Locked extends DoozerError {}
-/** No node could do it in time. Nothing was written. */
+/** No node could do it in time. Nothing was written. With the reason "OLD_NODES", the request needs a node of a newer release. */
 export class Unavailable extends DoozerError {}
 /** The files of a mirror are from its saved copy. `time` is when a node last confirmed them, and `cause` why none does so now. */
 export class OldCopy extends Unavailable {
@@ -76,6 +76,7 @@ const byStatus = new Map<number, typeof DoozerError>([
 
 /** Returns the error for an answer of a node. */
 export function errorOf(status: number, code: string, detail: string, reason?: string): DoozerError {
+  if (reason === "OLD_NODES") return new Unavailable(detail, code, status, reason);
   const kind = code === "UNKNOWN_VERB" ? DoozerError : byStatus.get(status); // not a missing file, but a missing endpoint
   return new (kind ?? DoozerError)(detail, code, status, reason);
 }

@@ -141,12 +141,8 @@ export function finalErrorIn(event: Event | undefined): Error | undefined {
 export class Stream {
   /** The milliseconds between two events at most. */
   readonly beat: number;
-  /** The id after which a watch begins. It is empty at nodes without shared streams. */
+  /** The id after which a single watch begins. It is empty for a shared stream, or if a proxy has removed its header. */
   readonly position: string;
-  /** The glob of the watch is the path of a directory. */
-  readonly isOfDirectory: boolean;
-  /** It has neither events nor a connection. */
-  readonly isOnlyChecked: boolean;
   /** It waits for the rest of an event. Reopening then could starve a long value. */
   isMidway = false;
   /** The client has ended it, to open another one at once. */
@@ -164,8 +160,6 @@ export class Stream {
     this.#answer = answer;
     this.beat = Number(answer.headers.get(beatHeader)) || longestBeat;
     this.position = answer.headers.get("Doozer-Position") ?? "";
-    this.isOfDirectory = answer.headers.has("Doozer-Directory");
-    this.isOnlyChecked = answer.status === 204 && this.position !== "";
   }
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */

@@ -75,6 +75,7 @@
 //   timeouts.ts   every fixed timeout; backoff.ts has the pauses that grow
 //   nodes.ts      the path of a request: its rounds, and the I/O of each attempt
 //   race.ts       carries out the hedges that `Hedging` in this file plans; attempt.ts has the state of one attempt
+//   api_level.ts  which requests a node of an older release refuses, so that they go to another node
 //   write.ts      ids and stamps, and when the outcome of a write is certain
 //   choice.ts     the current node, and when the client leaves a far, sick or crowded one; survey.ts measures distances
 //   crowd.ts      the delays that follow from the spread
@@ -84,6 +85,7 @@
 //   resumer.ts    when a stream is given up and reopened, by the rules in stream_rules.ts
 //   sharing.ts    many watches in one stream
 import type { Fields } from "./answer.js";
+import { isOldNodes } from "./api_level.js";
 import { type DoozerError, OutcomeUnknown, TooLate, Unavailable } from "./errors.js";
 import {
   beatMargin, firstRedial, hedgePause, lateTime, leastLate, leastMargin, longestWork, overdue, redialRefill, renewalGrid, resendTime,
@@ -143,6 +145,7 @@ export class Failover {
   /** Until when the request keeps asking other nodes after the first `TooLate` error. */
   lateEnd = Infinity;
 
+  private readonly tooOld = new Map<number, DoozerError>(); // by node: the error of each node whose release lacks a rule that the request needs
   private last: DoozerError | undefined;
   private refusal: DoozerError | undefined; // the latest error in which a node has explained why it cannot serve
   private mayBeDone = false; // True if an attempt of a PUT or DELETE got no answer, so that a node may have applied it.
@@ -156,12 +159,17 @@ export class Failover {
     readonly write?: Write,
   ) {}
 
+  /** The nodes that have shown that they cannot serve this request, so that they get no hedge. */
+  get useless(): number[] {
+    return [...new Set([...this.tooLate.keys(), ...this.tooOld.keys()])];
+  }
+
   /** Notes a failed attempt, and returns what it means for the request. Throws the request's error if no other attempt may follow. */
   note(attempt: { node: number }, failure: Failure, isHedge: boolean, now: number): Verdict {
     const [{ kind, error, headers }, { method }] = [failure, this.request];
     this.mayBeDone ||= kind === "unknown" && (method === "PUT" || method === "DELETE");
     // If only a hedge gets 400 or 401, the earlier attempt may still succeed: nodes differ during an upgrade, or while a secret is rotated.
-    const isOfNode = isHedge && [400, 401].includes(error.status);
+    const isOfNode = isHedge && ([400, 401].includes(error.status) || (isOldNodes(error) && this.count === 1));
     const verdict = this.write?.noteFailure(attempt, error, kind === "unknown", headers) ?? (isOfNode ? "unsettled" : "as usual");
     if (verdict === "as usual") this.noteUsual(attempt.node, failure, now);
     if (this.write?.unknown && this.end === Infinity) this.end = now + resendTime;
@@ -170,18 +178,23 @@ export class Failover {
 
   private noteUsual(node: number, { kind, error }: Failure, now: number): void {
     const { repeatable } = this.request;
-    if (kind === "refused") {
+    this.tooOld.delete(node); // A later round may find the node upgraded.
+    if (isOldNodes(error)) {
+      this.tooOld.set(node, error);
+    } else if (kind === "refused") {
       if (error.status !== 0 && error.status !== 503 && !(error.status === 504 && repeatable)) throw error;
       if (error instanceof Unavailable) this.refusal = error;
     } else if (kind === "too late") {
       this.lateEnd = Math.min(this.lateEnd, now + lateTime);
-      if (this.tooLate.set(node, error).size >= this.count) throw error;
+      this.tooLate.set(node, error);
     } else {
       if (kind === "unknown" && !repeatable) throw new OutcomeUnknown(error.detail);
       // If the deadline has cut this attempt off, keep the node's refusal as the error, because it is more useful than a timeout.
       if (this.last && this.last === this.refusal && now >= this.end - shortest) return;
     }
     this.last = error;
+    // If a new node lacks the revision, an old one does not change that outcome.
+    if (this.useless.length >= this.count) throw isOldNodes(error) ? (this.tooLate.values().next().value ?? error) : error;
   }
 
   /** Returns the error with which a request ends when it gives up. `rounds` is how often it has tried all nodes. */
@@ -189,7 +202,9 @@ export class Failover {
     if (this.write?.unknown) return this.write.unknown;
     const [late] = this.tooLate.values();
     if (late && rounds >= 2) return late;
-    const last = this.last ?? new Unavailable("no time to ask a node");
+    // The nodes that did not answer may be new, so an old node's refusal is no final result. It is only the likely cause.
+    const [old] = this.tooOld.values();
+    const last = old ? new Unavailable(`no newer node has served the request, and ${old.detail}`, old.code, old.status, old.reason) : (this.last ?? new Unavailable("no time to ask a node"));
     return this.mayBeDone ? new OutcomeUnknown(last.detail, last.code, last.status, last.reason) : last;
   }
 }

@@ -17,12 +17,15 @@ const copyOf = (text: string): string => ` ${text}`.slice(1);
 export class Inbox implements Subscription, Queue {
   /** The event with which the node has ended the watch. */
   end: Event | undefined;
+  /** True once the shared stream has delivered a change for this watch, or has confirmed its position. */
+  wasCarried = false;
   /** The size of the unread changes, in bytes. */
   size = 0;
 
+  private readonly start = Promise.withResolvers<void>();
   private readonly unread: { told: Told; size: number; id: string }[] = [];
   private readonly discarded = new AbortController();
-  private taken: string; // the position in the stream up to which the reader has taken all changes
+  private taken: string | undefined; // the position in the stream up to which the reader has taken all changes
   /** The stream's latest state. It is applied to `progress` only when the reader has taken all unread changes. */
   private state: { problem: Unavailable | undefined; isProven: boolean } | undefined;
   private hasEnded = false;
@@ -43,8 +46,13 @@ export class Inbox implements Subscription, Queue {
     return this.discarded.signal;
   }
 
+  /** Resolves when the shared stream first carries the watch, or when the inbox ends. */
+  get settled(): Promise<void> {
+    return this.start.promise;
+  }
+
   /** The position from which the watch must continue on another stream, once `next` has returned undefined. */
-  get position(): string {
+  get position(): string | undefined {
     return this.signal.aborted ? this.taken : this.spec.after;
   }
 
@@ -54,8 +62,8 @@ export class Inbox implements Subscription, Queue {
    */
   takeChange(event: Event, told: Told): boolean {
     const [hasRoom, size] = [this.size <= maxUnread, sizeOf(event)];
-    this.onCarried();
-    this.unread.push({ told, size, id: copyOf(this.spec.after) });
+    this.noteCarried();
+    this.unread.push({ told, size, id: copyOf(this.spec.after ?? "") });
     this.resize(size);
     if (this.state?.problem) this.state = undefined;
     this.wake();
@@ -67,7 +75,7 @@ export class Inbox implements Subscription, Queue {
    * progress, and so is not cut off from the cluster.
    */
   takeState(problem: Unavailable | undefined, isProven: boolean): void {
-    if (!problem) this.onCarried();
+    if (!problem) this.noteCarried();
     if (this.unread.length === 0) this.taken = this.spec.after;
     this.state = { problem, isProven };
     this.wake();
@@ -76,6 +84,7 @@ export class Inbox implements Subscription, Queue {
   /** Notes that the shared stream no longer carries this watch. `event` has the node's reason, if the node has ended the watch. */
   takeEnd(event?: Event): void {
     [this.end, this.hasEnded] = [event, true];
+    this.start.resolve();
     this.wake();
   }
 
@@ -88,6 +97,12 @@ export class Inbox implements Subscription, Queue {
     this.resize(-this.size);
     this.discarded.abort();
     this.takeEnd();
+  }
+
+  private noteCarried(): void {
+    this.wasCarried = true;
+    this.start.resolve();
+    this.onCarried();
   }
 
   private resize(bytes: number): void {

@@ -1,6 +1,6 @@
 export type { CallOptions } from "./abort.js";
 export { Client } from "./client.js";
-export type { Options } from "./client.js";
+export type { DeleteOptions, Options } from "./client.js";
 export type { Leadership, LeadOptions } from "./election.js";
 export * from "./errors.js";
 export type { Entry, File, Walk } from "./files.js";

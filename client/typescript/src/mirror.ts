@@ -1,8 +1,10 @@
 import { type CallOptions, stoppingAt } from "./abort.js";
+import { isOldNodes } from "./api_level.js";
 import { Backoff } from "./backoff.js";
 import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
+import type { InstanceFile } from "./instance_fields.js";
 import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
@@ -10,9 +12,9 @@ import { readCluster, SavedCopy } from "./saved_copy.js";
 import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
-import { newFile, readFiles } from "./walk.js";
+import { newFile, readFiles, type Selection } from "./walk.js";
 import type { Progress } from "./resumer.js";
-import { changesOf, Watch, type Change } from "./watch.js";
+import { changesOf, Watch, type InstanceChange } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 const leastWait = 250; // milliseconds that a mirror with a copy waits during a known outage, since that may just have ended
@@ -54,7 +56,7 @@ export interface CheckedView<T> extends View {
 }
 
 type Changed = Map<string, File | undefined>; // undefined: the file is deleted
-type Changes = AsyncIterable<Change>;
+type Changes = AsyncIterable<InstanceChange>;
 
 /** The files at a revision. They never change, and share most of their memory with the next state, which takes O(sqrt(n)) steps. */
 class State {
@@ -174,7 +176,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private refusedBy: string | undefined; // the cluster that has denied access since the files were last read
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
-  private selected: string; // the glob to send to a node; it differs once a node has said that `glob` is a directory
+  private readonly selected: Selection;
   private readonly checkInside: (path: string) => void;
   private readonly forget: () => void; // removes the mirror from what its client closes
 
@@ -183,8 +185,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     readonly glob: string,
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
+    instances = false,
   ) {
-    this.selected = glob;
+    this.selected = { glob, instances };
     this.checkInside = newPathCheck(glob);
     this.forget = client.nodes.closers.add(() => {
       this.close();
@@ -192,8 +195,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     });
   }
 
-  /** Returns a mirror that has all files and a watch, or else the files of its saved copy. */
-  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}, signal?: AbortSignal): Promise<Mirror<T, C>> {
+  /** Returns a mirror that has all files and a watch, or else the files of its saved copy. A discovery sets `instances`. */
+  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}, signal?: AbortSignal, instances = false): Promise<Mirror<T, C>> {
     checkOptions(options, 'save: "config.json"');
     const { save, wait = 3000, check } = options;
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
@@ -204,9 +207,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     if (save !== undefined) checkMilliseconds("the option wait", wait);
 
     const { addresses, user } = client.nodes;
-    const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user });
+    const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user, instances });
     signal?.throwIfAborted();
-    const mirror = new Mirror(client, glob, copy, check);
+    const mirror = new Mirror(client, glob, copy, check, instances);
     await stoppingAt(signal, () => mirror.close(), mirror.start(wait));
     return mirror;
   }
@@ -286,7 +289,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
 
   /** Notes why the mirror has lost its watch, or has got no new one. */
   private async [noteFailure](why: Error): Promise<void> {
-    const isExpected = why instanceof TooLate || why instanceof Unavailable;
+    const isExpected = (why instanceof TooLate || why instanceof Unavailable) && !isOldNodes(why);
     if (!isExpected && why.message !== this.outage?.message) console.warn(`doozer: the mirror of ${this.glob} is not live, and keeps trying: ${why.message}`);
     [this.outage, this.progress] = [why, {}];
     this.mustRead ||= !(why instanceof Unavailable);
@@ -319,7 +322,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
     if (this.closed.signal.aborted) stop();
     try {
-      const watch = await Watch.begin(this.client, this.selected, { rev: seen + 1, inBackground }, progress, end.signal);
+      const watch = await Watch.begin(this.client, this.selected, { rev: seen + 1, hasRead: read !== undefined, inBackground }, progress, end.signal);
       if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
       return changesOf(Promise.resolve(watch), end);
@@ -339,16 +342,15 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
   private async readState(inBackground: boolean): Promise<State> {
     const { client } = this;
     const more = { signal: this.closed.signal, inBackground };
-    const { files, rev, glob } = await readFiles(client, this.selected, more);
-    this.selected = glob;
+    const { files, rev } = await readFiles(client, this.selected, more);
     return State.of(files, rev, this.copy ? await readCluster(client, rev, more) : "");
   }
 
   /** Applies transactions when they are complete. */
   private async follow(changes: Changes): Promise<void> {
     let changed: Changed = new Map();
-    for await (const { path, value, rev } of changes) {
-      changed.set(path, value && newFile(path, value, rev));
+    for await (const { path, value, rev, instance } of changes) {
+      changed.set(path, value && newFile(path, value, rev, instance));
       if (this.progress.hasMore) continue;
       const paths = this.shown === this.latest ? changed.keys() : undefined;
       this.offer(this.latest.after(changed, rev), this.progress.isLive ? Date.now() : this.confirmed, paths);
@@ -539,7 +541,8 @@ function comparePaths(a: string, b: string): number {
   return rank(a) - rank(b);
 }
 
-function isSame(a: File | undefined, b: File | undefined): boolean {
+function isSame(a: InstanceFile | undefined, b: InstanceFile | undefined): boolean {
   if (!a || !b || a.rev !== b.rev) return a === b;
+  if (!a.instance !== !b.instance) return false; // A node's fields replace a raw value from a saved copy.
   return a === b || (a.value.length === b.value.length && a.value.every((byte, i) => byte === b.value[i])); // clusters may give the same revisions
 }

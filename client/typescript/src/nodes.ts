@@ -1,4 +1,5 @@
 import { type Answer, Buffered, type Fields, type Head, type Incoming, joinParts, streamingResponse } from "./answer.js";
+import { explainOldNode, isOldNodes } from "./api_level.js";
 import { Attempt } from "./attempt.js";
 import { Backlog } from "./backlog.js";
 import { pauseAfterRound } from "./backoff.js";
@@ -57,8 +58,8 @@ type Reader<T> = (answer: Incoming, exchange: Exchange, node: number) => T | Pro
 
 /** The route of shared streams. */
 export const watchesPath = "/v1/watches";
-/** With this header, a node only checks a watch, and sends no events. */
-export const checkHeader = "Doozer-Check";
+/** With this header, a request says that it comes from the holder of the session that it begins, renews or ends, or whose place it changes. */
+export const asHolder = { "Doozer-Holder": "self" };
 /** With this header, a request for a lock joins the queue, and does not wait. */
 export const atOnce = { Prefer: "wait=0" };
 
@@ -71,7 +72,7 @@ const tooLarge = [413, 414, 431]; // these statuses are about the request, so an
 
 /** The key that a node's JSON has for these requests. */
 const keys = Object.entries({
-  rev: /^[A-Z]+ \/v1\/(files|txn|walk)/,
+  rev: /^[A-Z]+ \/v1\/(files|txn|walk)|^PUT \/v1\/instances\//,
   lease_ms: /^(POST|PUT) \/v1\/sessions/,
   held: /^POST \/v1\/(locks|elections)\//,
   leader: /^GET \/v1\/elections\//,
@@ -257,9 +258,8 @@ export class Nodes {
     return this.send({ ...r, headers: { ...r.headers, [beatHeader]: String(wantedBeat) }, stream: true }, async (answer, exchange, node) => {
       const told = answer.headers.get(forcedHeader);
       const stream = new Stream(exchange, answer, node, () => this.forced !== sent && this.forced !== told);
-      if (stream.isOnlyChecked) stream.close();
-      else if (typeOf(answer) === "text/event-stream") await stream.begin(silence);
-      else throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
+      if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
+      await stream.begin(silence);
       return stream;
     });
   }
@@ -310,7 +310,11 @@ export class Nodes {
     const left = () => failover.end - performance.now();
     const race = async (first: Opening<T>) => {
       const call = this.callOf(r, read, failover);
-      const winner = await new Race(this.choice, call, first).run();
+      const winner = await new Race(this.choice, call, first).run().catch(async (why: unknown) => {
+        // Old nodes refuse at once, and programs repeat a call after `Unavailable` without a pause of their own.
+        if (isOldNodes(why)) await sleep(Math.min(redialPause, left()), r.signal);
+        throw why;
+      });
       if (!winner && call.canBeHedged) r = asHedge(r); // otherwise the next silent node would look like a long poll
       return winner;
     };
@@ -355,7 +359,7 @@ export class Nodes {
       shape: { kind: kindOf(r), size: r.body?.length ?? 0, timeout: r.timeout, pollTime: pollTimeOf(r), jitter: 0.5 + Math.random() },
       canBeHedged: failover.write !== undefined || (isIdempotent(r) && isWorthwhile),
       probe: (node) => this.askCheaply({ path: probePath, timeout: overdue, repeatable: true, node, skipsQueue: true }),
-      isStream: keepsConnection(r),
+      isStream: r.stream === true,
       onUnknown: r.onUnknown,
       send: (attempt, late, afresh) => {
         const sent = late ? { ...asHedge(r), afresh, lateSince: late.silentSince, skipsQueue: hasOneAddress } : r;
@@ -441,7 +445,7 @@ export class Nodes {
       }
       const stamped = identity.id ? withQuery(target, identity) : target;
       const outcome = await this.exchange(attempt, stamped, hasPrelude ? { ...r, afresh: false } : r, read, attempt.use(exchange));
-      if (outcome.kind === "refused" && isOutage(outcome.error)) {
+      if (outcome.kind === "refused" && isOutage(outcome.error) && !isOldNodes(outcome.error)) { // an old node still serves other requests
         await this.noteRefusal(index, outcome, turn, r);
       } else {
         lane.servedAt = performance.now();
@@ -533,7 +537,7 @@ export class Nodes {
       : { "Accept-Encoding": "identity", ...this.#headers, ...r.headers };
     const init = {
       method: r.method ?? "GET", headers, body: r.body, handshakeTime: this.handshakeTimeFor(r),
-      isStream: keepsConnection(r), isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,
+      isStream: r.stream === true, isPoll: pollTimeOf(r) > 0, afresh: r.afresh, lateSince: r.lateSince,
       isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
       patience: laneFor(r, pool) === pool.requests ? () => Math.min(slowFactor * this.choice.lateness.slowest, r.timeout / 4) : undefined,
       isAmongCalls: pool.requests.hasSeveral,
@@ -548,7 +552,7 @@ export class Nodes {
     pool.noteAttempt(true);
     this.noteHeaders(index, r, answer.headers, isOK && r.path.startsWith("/v1/"));
     if (!isOK) {
-      const error = withPath(withUser(await errorIn(answer, exchange, url, r.path), this.#secret), r);
+      const error = withPath(withUser(explainOldNode(await errorIn(answer, exchange, url, r.path), url, r), this.#secret), r);
       exchange.close();
       return failureOf(error, answer.headers);
     }
@@ -578,7 +582,7 @@ const kindOf = (r: Request): Kind => ((r.method ?? "GET") === "GET" || r.stream 
 function isIdempotent(r: Request): boolean {
   if (!r.repeatable) return false;
   if (kindOf(r) === "read") return !r.query?.["wait"] || r.path.startsWith("/v1/elections/");
-  return r.query?.["stamp"] !== undefined || r.path.startsWith("/v1/sessions/");
+  return r.query?.["stamp"] !== undefined || /^\/v1\/(?:sessions|instances)\//.test(r.path);
 }
 
 /** Returns the milliseconds for which a healthy node may hold back its answer. */
@@ -598,14 +602,11 @@ function asHedge(r: Request): Request {
 
 const loginWith = (secret: Value): string => "Basic " + encode(":" + secretIn(secret)).toBase64();
 
-/** Reports whether the answer is expected to occupy its connection for good. */
-const keepsConnection = (r: Request): boolean => r.stream === true && !r.headers?.[checkHeader];
-
 const isRenewal = (r: Request): boolean => r.method === "PUT" && r.path.startsWith("/v1/sessions/");
 
 /** Returns the lane in which a request takes its turn. */
 function laneFor(r: Request, pool: Pool): Lane {
-  if (keepsConnection(r) || r.skipsQueue || r.query?.["wait"]) return pool.waits;
+  if (r.stream || r.skipsQueue || r.query?.["wait"]) return pool.waits;
   return isRenewal(r) ? pool.renewals : pool.requests;
 }
 

@@ -149,7 +149,7 @@ export class Race<T> {
     // A call that is still queued for the current node needs no hedge: the calls ahead of it will search for another node.
     if (open.length === 1 && open[0]?.queue && open[0].node === choice.first && !hedging.isSearching) return Infinity;
 
-    const view = { now, open, order: choice.orderForHedges(), spread: choice.crowd.spread, useless: [...failover.tooLate.keys()] };
+    const view = { now, open, order: choice.orderForHedges(), spread: choice.crowd.spread, useless: failover.useless };
     const [wasSearching, step] = [hedging.isSearching, hedging.plan(view)];
     if (wasSearching && !hedging.isSearching) choice.notify();
     const isConfirmed = this.look.confirms(typeof step !== "number", now);

@@ -3,7 +3,7 @@
 import { ask } from "./ask.js";
 import { DoozerError } from "./errors.js";
 import { slowFactor } from "./failover.js";
-import { isOutage, type Nodes } from "./nodes.js";
+import { asHolder, isOutage, type Nodes } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { after, sleepInBackground, within } from "./time.js";
 import { releaseTime, shortReleaseTime } from "./timeouts.js";
@@ -81,7 +81,7 @@ export async function deleteSession(client: Requester, name: string, lease: numb
     const cut = new AbortController();
     const timer = limit < releaseTime ? after(limit, () => cut.abort()) : undefined;
     try {
-      await ask(client, "DELETE", `/v1/sessions/${name}`, {}, { timeout: Math.min(Math.max(limit, releaseTime), left), signal: cut.signal });
+      await ask(client, "DELETE", `/v1/sessions/${name}`, {}, { headers: asHolder, timeout: Math.min(Math.max(limit, releaseTime), left), signal: cut.signal });
       return true;
     } catch (why) {
       if (cut.signal.aborted) return false;

@@ -1,7 +1,7 @@
 // After a restore, a mirror keeps the servers that may yet register again. See internal/meta/services/relisting.go.
-import { isInstance } from "./address.js";
 import { Denied, NotFound, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
+import { fieldsOf, services } from "./instance_fields.js";
 import type { Request } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import type { SavedCopy } from "./saved_copy.js";
@@ -18,7 +18,7 @@ interface Read {
  * that has none yet compares with its saved copy.
  */
 export async function checkRelisting(client: Requester, read: Read, shown: Iterable<File> | undefined, copy: SavedCopy | undefined, more: Partial<Request>): Promise<void> {
-  const lacksInstanceOf = (known: Iterable<File>) => [...known].some(({ path, value }) => !read.get(path) && isInstance(path, value));
+  const lacksInstanceOf = (known: Iterable<File>) => [...known].some((file) => !read.get(file.path) && isInstance(file));
   if (shown ? !lacksInstanceOf(shown) : !copy) return;
   if (!(await isRelisting(client, read.rev, more))) return;
   if (!shown) {
@@ -26,6 +26,13 @@ export async function checkRelisting(client: Requester, read: Read, shown: Itera
     if (!lacksInstanceOf(saved?.files ?? [])) return;
   }
   throw new Unavailable("the cluster was just restored or recovered, and servers are still registering again");
+}
+
+/** Reports whether callers may take a file for a server: it is below /services, or its value is an address with a port. */
+function isInstance(file: File): boolean {
+  if (file.path.startsWith(services)) return true;
+  const fields = fieldsOf(file);
+  return "port" in fields && fields.port !== 0;
 }
 
 /** Reports whether the cluster, at a revision, may lack instances whose servers run. That lasts for one session lease. */

@@ -1,6 +1,7 @@
 // Decides when a stream of events is given up, and when the next one is opened. This serves both a client's shared stream and the stream of
 // a single watch. A beat is the event without data that a node sends regularly to show that it is alive.
 // The head of failover.ts defines the terms.
+import { isOldNodes } from "./api_level.js";
 import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
@@ -19,10 +20,7 @@ export interface Asker {
 
 /** The state of a watch besides its changes. The watch's reader and its stream share this object. */
 export interface Progress {
-  /**
-   * True if the program keeps a copy of the files, as a mirror does. The watch then ends with `TooLate` when the user's read rights change,
-   * because the copy may have the wrong files.
-   */
+  /** True if the program keeps a copy of the files, as a mirror does. */
   readonly keepsCopy?: boolean;
   /** True if further changes of the same transaction follow the latest change. */
   hasMore?: boolean;
@@ -148,8 +146,11 @@ export class Resumer {
       this.stream = await this.source.open();
     } catch (why) {
       if (!(why instanceof Unavailable)) throw why;
+      const { progress, signal } = this.source;
+      if (isOldNodes(why) && !isOldNodes(progress.problem)) console.warn(`doozer: the watch of ${this.source.glob()} waits: ${why.message}`);
       this.isOutage = true;
       this.setProblem(why);
+      if (isOldNodes(why)) await sleep(this.backoff.next(), signal); // The request has ended long before its timeout.
     }
     [this.isNew, this.source.progress.isLive, this.opened] = [true, false, performance.now()];
     return this.stream;

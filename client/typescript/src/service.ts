@@ -1,8 +1,8 @@
-// Service discovery: a mirror of a service's directory. The values are parsed by the same rules as for Doozer's DNS server and templates.
+// Service discovery: a mirror of a service's directory. The nodes parse the values, as they do for DNS and templates.
 import type { CallOptions } from "./abort.js";
-import { directoryOf, type Endpoint, parseEndpoint, rankOf } from "./address.js";
 import { DoozerError, errorOf, NoInstance } from "./errors.js";
 import type { Entry, File } from "./files.js";
+import { directoryOf, type Endpoint, fieldsOf } from "./instance_fields.js";
 import { Mirror, type MirrorOptions, type View } from "./mirror.js";
 import { checkPath } from "./nodes.js";
 import type { Requester } from "./requester.js";
@@ -36,23 +36,30 @@ interface Listing {
   shareOf: ReadonlyMap<string, Share>;
 }
 
-/** An active instance has as many tickets as its weight: the numbers from `start` to `end - 1`. */
+/** An active instance has as many tickets as its share: the numbers from `start` to `end - 1`. */
 interface Share {
   instance: Instance;
   start: number;
   end: number;
 }
 
+/** A usable instance, with the node's numbers that choose among instances. */
+interface Ranked {
+  instance: Instance;
+  readonly rank: number;
+  readonly share: number;
+}
+
 /** Returns the listing of instances whose standbys are marked. */
-function listingOf(instances: Instance[]): Listing {
-  const active = instances.filter(({ standby }) => !standby);
+function listingOf(ranked: Ranked[]): Listing {
   let end = 0;
-  const shares = active.map((instance) => {
+  const shares = ranked.filter(({ instance }) => !instance.standby).map(({ instance, share }) => {
     const start = end;
-    end += instance.weight || 1; // If an active instance has weight 0, all have, and they get equal shares.
+    end += share;
     return { instance, start, end };
   });
-  return { instances: Object.freeze(instances), active: Object.freeze(active), shares, shareOf: new Map(shares.map((share) => [share.instance.name, share])) };
+  const instancesOf = (list: { instance: Instance }[]) => Object.freeze(list.map(({ instance }) => instance));
+  return { instances: instancesOf(ranked), active: instancesOf(shares), shares, shareOf: new Map(shares.map((share) => [share.instance.name, share])) };
 }
 
 /** Returns the active instance that has a drawn ticket, or undefined. `chance` is at least 0, and less than 1. */
@@ -72,11 +79,11 @@ function pickFrom({ shares, shareOf }: Listing, chance: number, except: Instance
   return undefined; // all instances are skipped
 }
 
-/** An instance's file, with the instance that was parsed from it. */
-interface Parsed {
+/** A file in the directory of a service, with its instance. */
+interface Known {
   file: File;
   /** Undefined if the file's value is no usable address. */
-  instance: Instance | undefined;
+  ranked: Ranked | undefined;
 }
 
 /** The part of `Client` that discovery needs. */
@@ -90,7 +97,7 @@ export class Service {
     /** The directory of the service. */
     readonly path: string,
     private readonly mirror: Mirror<Listing, Requester>,
-    private readonly parser: Parser,
+    private readonly catalog: Catalog,
   ) {}
 
   /** Implements `Client.discover`. */
@@ -102,10 +109,10 @@ export class Service {
     if (/[*?]/.test(service)) throw errorOf(400, "BAD_PATH", `"${service}" is a glob, but a service is a directory, as in "/services/www"`);
 
     const path = dir.replace(/\/$/, "");
-    const parser = new Parser(path);
-    const mirrorOptions = { save: options.save, ...(options.wait !== undefined && { wait: options.wait }), check: (view: View) => parser.parse(view) };
+    const catalog = new Catalog(path);
+    const mirrorOptions = { save: options.save, ...(options.wait !== undefined && { wait: options.wait }), check: (view: View) => catalog.update(view) };
     const mirror = await client.nodes.closers.whileOpening(async (signal) => {
-      const begun = await Mirror.begin<Listing, Requester>(client, `${path}/*`, mirrorOptions, signal);
+      const begun = await Mirror.begin<Listing, Requester>(client, `${path}/*`, mirrorOptions, signal, true);
       try {
         if (!begun.problem && begun.view.files.size === 0) await checkEmptyService(client, path || "/", signal);
       } catch (why) {
@@ -114,7 +121,7 @@ export class Service {
       }
       return begun;
     }, options.signal);
-    return new Service(path, mirror, parser);
+    return new Service(path, mirror, catalog);
   }
 
   /** All instances with a usable value, in the byte order of their names. The array is never modified: each change creates a new one. */
@@ -163,9 +170,9 @@ export class Service {
   updates(options: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<readonly Instance[], void, undefined> {
     checkOptions(options, "signal");
     checkOptionNames("updates", options, ["signal"]);
-    const { mirror, parser } = this;
+    const { mirror, catalog } = this;
     const changes = mirror.changes(mirror.view);
-    return mirror.client.nodes.closers.whileYielding(options.signal, (end) => followLists(parser, changes, end));
+    return mirror.client.nodes.closers.whileYielding(options.signal, (end) => followLists(catalog, changes, end));
   }
 
   /** Stops following the service, and ends the loops over `updates`. */
@@ -174,49 +181,45 @@ export class Service {
   }
 }
 
-/** Turns the states of a service's mirror into listings. It parses only the files that have changed. */
-class Parser {
+/** Turns the states of a service's mirror into listings. An instance stays the same object while its file and its role are unchanged. */
+class Catalog {
   /** The listing of the mirror's latest state. It stays the same object while the instances stay the same. */
   listing = listingOf([]);
 
-  private known = new Map<string, Parsed>(); // the files of the latest state, by path, in the order of their names
+  private known = new Map<string, Known>(); // the files of the latest state, by path, in the order of their names
 
   constructor(private readonly dir: string) {}
 
   /** Returns the listing for a state of the mirror. It serves as the mirror's option `check`, and never rejects a state. */
-  parse({ files }: View): Listing {
-    this.known = new Map(Array.from(files, ([path, file]) => [path, parseFile(this.dir, file, this.known.get(path))]));
-    let lowest = Infinity;
-    for (const { instance } of this.known.values()) if (instance) lowest = Math.min(lowest, rankOf(instance));
-
-    const instances: Instance[] = [];
-    for (const parsed of this.known.values()) {
-      if (!parsed.instance) continue;
-      const standby = rankOf(parsed.instance) > lowest;
-      if (standby !== parsed.instance.standby) parsed.instance = Object.freeze({ ...parsed.instance, standby });
-      instances.push(parsed.instance);
+  update({ files }: View): Listing {
+    this.known = new Map(Array.from(files, ([path, file]) => [path, knowFile(this.dir, file, this.known.get(path))]));
+    const usable = [...this.known.values()].flatMap(({ ranked }) => ranked ?? []);
+    const lowest = usable.reduce((least, { rank }) => Math.min(least, rank), Infinity);
+    for (const ranked of usable) {
+      const standby = ranked.rank > lowest;
+      if (standby !== ranked.instance.standby) ranked.instance = Object.freeze({ ...ranked.instance, standby });
     }
     const before = this.listing.instances;
-    if (instances.length !== before.length || instances.some((instance, at) => instance !== before[at])) {
-      this.listing = listingOf(instances);
-    }
+    if (usable.length !== before.length || usable.some(({ instance }, at) => instance !== before[at])) this.listing = listingOf(usable);
     return this.listing;
   }
 }
 
 /**
- * Parses an instance's file, or returns the earlier result `before` if the file is unchanged. Warns of an unusable value, unless the file
- * had the same value in `before`.
+ * Returns a file with its instance, or the earlier result `before` if the file is unchanged. Warns of an unusable value, unless the file had
+ * the same value in `before`.
  */
-function parseFile(dir: string, file: File, before: Parsed | undefined): Parsed {
+function knowFile(dir: string, file: File, before: Known | undefined): Known {
   if (before?.file === file) return before;
-  const { path, value, rev } = file;
-  try {
-    return { file, instance: Object.freeze({ name: path.slice(dir.length + 1), ...parseEndpoint(value), standby: false, value, rev }) };
-  } catch (why) {
-    if (before?.file.text !== file.text) console.warn(`doozer: the instances of ${dir} leave ${path} out: ${(why as Error).message}`);
-    return { file, instance: undefined };
+  const [{ path, value, rev }, fields] = [file, fieldsOf(file)];
+  if ("unusable" in fields) {
+    if (before?.file.text !== file.text) console.warn(`doozer: the instances of ${dir} leave ${path} out: ${fields.unusable}`);
+    return { file, ranked: undefined };
   }
+  const { address, host, port, priority, weight, tags = [], rank, share } = fields;
+  const name = path.slice(dir.length + 1);
+  const instance = Object.freeze({ name, address, host, port, priority, weight, tags: Object.freeze(tags), standby: false, value, rev });
+  return { file, ranked: { instance, rank, share } };
 }
 
 /** Checks the path of a service that has no instances. Throws if the path is a file, and warns if it looks like a directory of services. */
@@ -230,12 +233,12 @@ async function checkEmptyService(client: Lister, path: string, signal: AbortSign
 }
 
 /** Implements `Service.updates`. The generator stops when `end` is aborted, and aborts `end` when it stops. */
-async function* followLists(parser: Parser, changes: AsyncGenerator<unknown, void>, end: AbortController): AsyncGenerator<readonly Instance[], void, undefined> {
+async function* followLists(catalog: Catalog, changes: AsyncGenerator<unknown, void>, end: AbortController): AsyncGenerator<readonly Instance[], void, undefined> {
   end.signal.addEventListener("abort", () => void changes.return());
   try {
     for (let shown: readonly Instance[] | undefined; !end.signal.aborted; ) {
-      if (parser.listing.instances !== shown) {
-        shown = parser.listing.instances;
+      if (catalog.listing.instances !== shown) {
+        shown = catalog.listing.instances;
         yield shown;
       } else if ((await changes.next()).done) {
         return;

@@ -4,7 +4,7 @@ import { checkElection } from "./election_check.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
 import { type LockOptions, readLockOptions, whileEither } from "./lock_options.js";
-import { atOnce, fileURL, isOutage } from "./nodes.js";
+import { asHolder, atOnce, fileURL, isOutage } from "./nodes.js";
 import { processLabel } from "./process_label.js";
 import { awaitRelease, deleteSession } from "./release.js";
 import { Renewer, type Route } from "./renewal.js";
@@ -25,6 +25,7 @@ const overrun = 100; // milliseconds by which a poll may outlast the timeout of 
 const maxDoubts = 16; // beyond so many, the old ones share one search for their places
 const deniedPause = 4000; // the most milliseconds between two looks for a place that the session may not read
 const links = "/ctl/link"; // has a file for each file of a session
+const holderJSON = { "Content-Type": "application/json", ...asHolder }; // the headers of a transaction on a place of the session
 const taken = "another session has the lock";
 const doubts = Symbol("doubts"); // a name could collide with that of a subclass, and one with "#" fails behind a Proxy
 const searches = Symbol("searches");
@@ -123,7 +124,7 @@ export class Session<C extends Requester = WholeClient> {
     const label = options.label || (await processLabel());
     const [begun, uncount] = [new Stopwatch(), client.nodes.addSession()];
     try {
-      const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { signal })).json()) as Granted;
+      const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { headers: asHolder, signal })).json()) as Granted;
       signal?.throwIfAborted();
       if (again && begun.elapsed > told.lease_ms / 2) return await Session.begin(client, options, false, signal);
       const session = new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
@@ -204,7 +205,7 @@ export class Session<C extends Requester = WholeClient> {
 
   /** Watches the file of a lock after a revision. */
   private guard(lock: Lock<Requester>, after: number): void {
-    const spec = { glob: `${lock.path}/${this.name}-http`, after: String(Math.max(lock.token, after)), seen: lock.token };
+    const spec = { glob: `${lock.path}/${this.name}-http`, isOneFile: true, after: String(Math.max(lock.token, after)), seen: lock.token };
     const guard = new LockGuard(spec, this.client.nodes.choice, () => void lock.release()); // an overwritten file must not block the queue
     this.guards.set(lock, guard);
     this.client.sharing.add(guard, lock.lost);
@@ -244,7 +245,7 @@ export class Session<C extends Requester = WholeClient> {
 
   private async sendRenewal(timeout: number, route: Route = { signal: this.ended }): Promise<void> {
     const [begun, assumed] = [new Stopwatch(), this.lease];
-    const [path, headers] = ["/v1/sessions/" + this.name, { "Doozer-Lease-Ms": String(assumed) }];
+    const [path, headers] = ["/v1/sessions/" + this.name, { "Doozer-Lease-Ms": String(assumed), ...asHolder }];
     try {
       const answer = await this.client.nodes.askCheaply({ method: "PUT", path, headers, timeout, repeatable: true, ...route });
       const told = (await answer.json()) as Granted;
@@ -436,7 +437,7 @@ export class Session<C extends Requester = WholeClient> {
     if (this.leftLocks === "") return;
     const name = `/${this.name}-http`;
     try {
-      for (const link of (await readFiles(this.client, links + this.leftLocks + name, { signal: this.ended })).files) {
+      for (const link of (await readFiles(this.client, { glob: links + this.leftLocks + name, isOneFile: true }, { signal: this.ended })).files) {
         const path = link.path.slice(links.length, -name.length);
         if (!this.turns.has(path)) await this.leave(path, 0, this.takeTurn(path));
       }
@@ -485,7 +486,7 @@ export class Session<C extends Requester = WholeClient> {
         if (hasEarlierPlace) await within(this[dropEarlierPlace](path), Infinity, stop);
         stop.throwIfAborted();
         hasEarlierPlace = false;
-        const more = { body, claim, headers: isPrompt ? atOnce : {}, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: stop, onUnknown };
+        const more = { body, claim, headers: isPrompt ? { ...asHolder, ...atOnce } : asHolder, timeout: Math.min(cut, wait * 1000 + this.client.timeout), signal: stop, onUnknown };
         const answer = await ask(this.client, "POST", url, { session: this.name, wait: wait || undefined, holders: holders > 1 ? holders : undefined }, more);
         const told = (await answer.json()) as { held: boolean; token: number; obstacle?: string };
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
@@ -556,7 +557,7 @@ export class Session<C extends Requester = WholeClient> {
     try {
       await this.commitDurably(del(`${path}/${this.name}-http`, rev));
     } catch (why) {
-      if (why instanceof Mismatch) return this.deletePlace(path, 0); // another program has written the file
+      if (why instanceof Mismatch) return this.deletePlace(path, 0); // another program has written or deleted the file
       if (!provesNoPlace(why)) throw why; // a place that stays would block the queue
     }
     this.unsaved.delete(path);
@@ -574,7 +575,7 @@ export class Session<C extends Requester = WholeClient> {
 
   /** Repeats a step until it is on disk. In the fast mode, a repeated deletion finds no file, and would not wait by itself. */
   private async commitDurably(step: Step): Promise<void> {
-    const more = { body: JSON.stringify({ steps: [step] }), headers: { "Content-Type": "application/json" }, signal: this.ended };
+    const more = { body: JSON.stringify({ steps: [step] }), headers: holderJSON, signal: this.ended };
     try {
       await ask(this.client, "POST", "/v1/txn", { durable: 1 }, more);
     } catch (why) {
@@ -610,7 +611,7 @@ async function voidIDs(client: Requester, place: string, claim: Claim, signal: A
 /** Spends an id on a transaction that changes nothing. Returns whether no request with it can write any more. */
 async function voidID(client: Requester, place: string, identity: Identity, signal: AbortSignal): Promise<boolean> {
   try {
-    await ask(client, "POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: { "Content-Type": "application/json" }, signal });
+    await ask(client, "POST", "/v1/txn", identity, { body: JSON.stringify({ steps: [del(place, 0)] }), headers: holderJSON, signal });
     return true;
   } catch (why) {
     if (signal.aborted || isOutage(why) || why instanceof Denied || !(why instanceof DoozerError)) throw why;

@@ -6,10 +6,12 @@
 // - A watch that the program reads begins with a stream of its own, so a short watch neither waits for a reopening nor causes one. After
 //   `aloneTime` it joins the shared stream, at the last event that its reader took. Its own connection closes only when the shared
 //   stream has accepted that position.
-// - Any other watch begins with a short request that only checks it. So the caller gets the watch's position or its error without
-//   waiting for the next reopening.
+// - Any other watch begins in the shared stream, and its caller waits for its first event there. If none comes, a stream of its own gets
+//   the watch's error. A mirror does not wait while the shared stream works: it has just read its files, and mirrors that are opened in a
+//   row would each cost a reopening.
 // - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
-//   and its own failover, until it has caught up. That one path handles slow readers, short histories, full nodes, and proxies.
+//   and its own failover, until it has caught up. That one path handles slow readers, short histories, full or old nodes, and
+//   proxies.
 // - If a proxy buffers or drops the route of shared streams, the client stops sharing for good, since each try would delay changes again.
 // - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
 //   its cause is often overload, to which further handshakes would add.
@@ -17,13 +19,16 @@
 //
 // The head of failover.ts defines the terms.
 import { offAbort, onAbort } from "./abort.js";
+import { isOldNodes } from "./api_level.js";
 import { Budget } from "./budget.js";
-import { Unavailable } from "./errors.js";
+import { DoozerError, Unavailable } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";
+import type { InstanceFields } from "./instance_fields.js";
 import { watchesPath } from "./nodes.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { sleep } from "./time.js";
 import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
+import { queryOf, type Selection } from "./walk.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
 const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.
@@ -38,13 +43,18 @@ const maxMisses = 2;
 /** Returns about how many bytes of memory an event takes. */
 export const sizeOf = (event: Event): number => 256 + (event.get("data")?.length ?? 0);
 
-/** One watch in the request for a shared stream. `after` is its position, after which the node sends changes. */
-export interface Spec {
-  glob: string;
-  after: string;
+/** Asks a node to end a watch when the user may read other files of it than before. Nodes from 1.12.0 on do that unasked. */
+export const untilRightsChange = "rights-change";
+
+/** One watch of a shared stream. */
+export interface Spec extends Selection {
+  /** The position after which the node sends changes. Without one, the watch begins now, and its first event has the position. */
+  after: string | undefined;
   seen: number;
-  until?: string | undefined;
 }
+
+/** Returns a watch as the request for a shared stream lists it. */
+const entryOf = ({ glob, after, seen, instances }: Spec): object => ({ glob, after, seen, until: untilRightsChange, instances: instances || undefined });
 
 /** A change of a file, as the JSON in a node's event describes it. */
 export interface Told {
@@ -53,6 +63,7 @@ export interface Told {
   value?: string;
   base64?: string;
   more?: boolean;
+  instance?: InstanceFields;
 }
 
 /** The receiver of one watch's events in a shared stream. */
@@ -70,6 +81,15 @@ export interface Subscription {
   takeGap?(): void;
   /** Notes that the stream no longer carries the watch. If the node has ended the watch, `event` has its reason. */
   takeEnd(event?: Event): void;
+}
+
+/** Returns the watches for which the nodes have refused a whole list. It is empty if the error is about the stream. */
+function refusedBy(why: unknown, listed: Subscription[]): Subscription[] {
+  if (isOldNodes(why)) return listed.filter(({ spec }) => queryOf(spec).api);
+  const index = why instanceof DoozerError && why.status === 400 ? /^watch (\d+): /.exec(why.detail)?.[1] : undefined;
+  const invalid = listed[Number(index)];
+  // An older node refuses each watch without a position. They leave together, so that they cost only one further request.
+  return invalid ? listed.filter((other) => other === invalid || (invalid.spec.after === undefined && other.spec.after === undefined)) : [];
 }
 
 /** The shared streams of a client, each of which carries up to `maxWatches` watches over one connection. */
@@ -94,6 +114,11 @@ export class Sharing {
   /** Whether watches should try to share a stream. */
   get isOffered(): boolean {
     return this.misses < maxMisses && performance.now() - this.refusedAt >= unsharedTime;
+  }
+
+  /** Whether a shared stream delivers events, or is only being reopened to add watches. */
+  get isFlowing(): boolean {
+    return this.#streams.some((stream) => stream.isFlowing);
   }
 
   /** Notes that a node is too full for a shared stream, or that a proxy forbids it. */
@@ -152,6 +177,7 @@ class SharedStream implements Source {
    * sends one too.
    */
   private isProven = false;
+  private hasOpened = false;
   private mature: Stream | undefined; // the latest stream that has been open for `batchTime`, and so may be reopened
 
   constructor(
@@ -167,6 +193,10 @@ class SharedStream implements Source {
 
   get hasRoom(): boolean {
     return this.subscriptions.size < maxWatches;
+  }
+
+  get isFlowing(): boolean {
+    return this.hasOpened && !this.signal.aborted && !this.progress.problem;
   }
 
   add(subscription: Subscription, signal: AbortSignal): void {
@@ -219,18 +249,33 @@ class SharedStream implements Source {
 
   async open(): Promise<Stream> {
     if (this.progress.problem && !this.sharing.hasWorked) await this.checkRoute();
-    const [{ nodes, timeout }, { signal }] = [this.client, this];
-    [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
-    for (const subscription of this.listed) subscription.takeGap?.();
-    const content = { headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => spec) }) };
-    const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
-    const stream = await nodes.open({ ...request, ...content }, Infinity);
-    this.sharing.hasWorked = true;
-    void sleep(batchTime, signal).then(() => {
+    const stream = await this.request();
+    [this.sharing.hasWorked, this.hasOpened] = [true, true];
+    void sleep(batchTime, this.signal).then(() => {
       this.mature = stream;
       this.reopenIfDue();
     });
     return stream;
+  }
+
+  /** Sends the list of watches. If the nodes refuse it because of some watches, these leave, and the others are sent again. */
+  private async request(): Promise<Stream> {
+    const [{ nodes, timeout }, { signal }] = [this.client, this];
+    for (;;) {
+      [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
+      for (const subscription of this.listed) subscription.takeGap?.();
+      const query = { api: this.listed.map(({ spec }) => queryOf(spec).api).find(Boolean) };
+      const content = { query, headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => entryOf(spec)) }) };
+      const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
+      try {
+        return await nodes.open({ ...request, ...content }, Infinity);
+      } catch (why) {
+        const refused = refusedBy(why, this.listed);
+        if (refused.length === 0) throw why;
+        for (const subscription of refused) this.remove(subscription);
+        signal.throwIfAborted();
+      }
+    }
   }
 
   onStall(): void {

@@ -48,6 +48,11 @@ export function checkSignal(signal: unknown): void {
   if (signal && !isSignal(signal)) throw new TypeError("signal is an AbortSignal, such as the member signal of an AbortController");
 }
 
+/** Throws unless the option `now` is absent or a boolean. The text "false" would let two holders of a lock run. */
+export function checkNow(now: unknown): void {
+  if (now !== undefined && typeof now !== "boolean") throw new TypeError("now is true or false");
+}
+
 /** Returns the signal in the options of a call. Throws for each other option that is not in `known`. */
 export function signalIn(call: string, options: unknown, ...known: string[]): AbortSignal | undefined {
   checkOptionNames(call, options, [...known, "signal"]);
@@ -99,7 +104,7 @@ export function newPathCheck(glob: string): (path: string) => void {
 
 /**
  * Returns a regular expression that matches all paths of a glob, and possibly more. It ignores the glob from "**" or the second wildcard
- * on, so that it never backtracks much. A glob without wildcards can be a directory.
+ * on, so that it never backtracks much. A path without wildcards also stands for the files below it.
  */
 function compileGlob(glob: string): RegExp {
   const [start = "", wildcard, next = "", second] = glob.split(/(\*+|\?)/);

@@ -43,7 +43,7 @@ export const maxIdleForWrite = 4000;
 export const maxSilence = 900;
 /** Milliseconds between two retries at a node that keeps failing, for all requests of a client together. */
 export const redialPause = 250;
-/** The most milliseconds that a renewal or a new watch waits for an earlier one to end, in order to reuse its connection. */
+/** The most milliseconds that a renewal or the check of a lock waits for an earlier one to end, in order to reuse its connection. */
 export const queueTime = 1000;
 
 // Timeouts of requests

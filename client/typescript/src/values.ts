@@ -72,19 +72,9 @@ export function checkLifetime(ttl: number): void {
   }
 }
 
-/** Returns the headers that let a write succeed only for this revision of the file. */
-export function condition(rev: number | undefined): Record<string, string> {
-  if (rev === undefined) return {};
-  checkRev(rev);
-  return rev === 0 ? { "If-None-Match": "*" } : { "If-Match": rev === -1 ? "*" : `"${rev}"` };
-}
-
 /** Throws if options are no object. A revision in their place, as Python takes it, would be ignored. */
 export function checkOptions(options: object, example: string): void {
   if (typeof options !== "object" || options === null || options instanceof Promise) {
     throw new TypeError(`the options are an object, as in { ${example} }`);
   }
 }
-
-/** Returns the glob of all files below a directory. Unlike the plain path, it keeps its meaning while the directory is empty. */
-export const globBelow = (directory: string): string => `${String(directory).replace(/\/$/, "")}/**`;

@@ -1,8 +1,10 @@
+import { apiLevel, levelOfGlob } from "./api_level.js";
 import { ask } from "./ask.js";
-import type { File, Walk } from "./files.js";
+import type { Walk } from "./files.js";
+import type { InstanceFields, InstanceFile } from "./instance_fields.js";
 import type { Request } from "./nodes.js";
 import type { Requester } from "./requester.js";
-import { decode, globBelow, valueIn } from "./values.js";
+import { decode, valueIn } from "./values.js";
 
 /** A file in the answer to a walk, with its whole value as text or in base64. */
 interface Listed {
@@ -10,23 +12,39 @@ interface Listed {
   rev: number;
   value?: string;
   base64?: string;
+  instance?: InstanceFields;
+}
+
+/** The files that a walk or a watch asks for. */
+export interface Selection {
+  /** A glob, or a path, which stands for itself and all files below it. */
+  readonly glob: string;
+  /** A path without wildcards is that of a file, so it means the same at older nodes. */
+  readonly isOneFile?: boolean;
+  /** The node adds the fields of an instance to each file. */
+  readonly instances?: boolean;
+}
+
+/** Returns the query parameters that select files. */
+export function queryOf({ glob, isOneFile, instances }: Selection): { glob: string; api: number | undefined; instances?: number } {
+  return instances ? { glob, api: apiLevel, instances: 1 } : { glob, api: isOneFile ? undefined : levelOfGlob(glob) };
 }
 
 /** Returns a `File`, whose `text` is decoded from the value. */
-export const newFile = (path: string, value: Uint8Array, rev: number): File => ({ path, value, text: decode(value), rev });
+export function newFile(path: string, value: Uint8Array, rev: number, instance?: InstanceFields): InstanceFile {
+  const file: InstanceFile = { path, value, text: decode(value), rev };
+  if (instance) file.instance = instance;
+  return file;
+}
 
-/**
- * Returns the files that match a glob, in about one request for each MiB. `more` has options for each of these requests. The `glob` of
- * the result is the one with which to follow the files. It differs from the argument if that is a directory.
- */
-export async function readFiles(client: Requester, glob: string, more: Partial<Request> = {}): Promise<Walk & { glob: string }> {
-  const files: File[] = [];
+/** Returns the selected files, in about one request for each MiB. `more` has options for each of these requests. */
+export async function readFiles(client: Requester, selection: Selection, more: Partial<Request> = {}): Promise<Walk> {
+  const files: InstanceFile[] = [];
   for (let after: string | undefined, rev: number | undefined; ; ) {
-    const answer = await ask(client, "GET", "/v1/walk", { glob, after, rev, values: 1 }, more);
+    const answer = await ask(client, "GET", "/v1/walk", { ...queryOf(selection), after, rev, values: 1 }, more);
     const part = (await answer.json()) as { rev: number; next?: string; files: Listed[] };
-    if (answer.headers.has("Doozer-Directory")) return readFiles(client, globBelow(glob), more);
     [after, rev] = [part.next, part.rev];
-    for (const file of part.files) files.push(newFile(file.path, valueIn(file) ?? new Uint8Array(), file.rev));
-    if (after === undefined) return { files, rev, glob };
+    for (const file of part.files) files.push(newFile(file.path, valueIn(file) ?? new Uint8Array(), file.rev, file.instance));
+    if (after === undefined) return { files, rev };
   }
 }

@@ -1,12 +1,13 @@
 import type { Event, Stream } from "./exchange.js";
 import { Inbox } from "./inbox.js";
-import { checkHeader } from "./nodes.js";
+import type { InstanceFields } from "./instance_fields.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
-import type { Told } from "./sharing.js";
-import { after, sleep } from "./time.js";
-import { aloneTime, batchTime, queueTime } from "./timeouts.js";
-import { globBelow, valueIn } from "./values.js";
+import { type Told, untilRightsChange } from "./sharing.js";
+import { after, sleep, within } from "./time.js";
+import { aloneTime, batchTime, longestBeat } from "./timeouts.js";
+import { valueIn } from "./values.js";
+import { queryOf, type Selection } from "./walk.js";
 
 const turn = 10; // milliseconds after which a busy reader lets other work run, such as the loss of a lock
 
@@ -17,10 +18,17 @@ export interface Change {
   rev: number;
 }
 
+/** A change that has the fields of an instance if its watch has asked for them. */
+export interface InstanceChange extends Change {
+  instance?: InstanceFields;
+}
+
 /** Where a watch begins: after the event with the id `last`, at the revision `rev`, or now. */
 interface Start {
   rev?: number | undefined;
   last?: string | undefined;
+  /** A node has just served the files at this position. So it would hardly refuse the watch. */
+  hasRead?: boolean;
   /** No caller waits for the watch. */
   inBackground?: boolean;
   /** The program may close the watch soon. So it begins with a stream of its own, and does not wait for the shared one to reopen. */
@@ -61,7 +69,7 @@ export class Watch {
 
   private constructor(
     private readonly client: Requester,
-    private glob: string,
+    private readonly selection: Selection,
     private readonly progress: Progress,
     private readonly signal: AbortSignal,
   ) {
@@ -72,42 +80,43 @@ export class Watch {
     });
   }
 
-  /** Begins a watch that lasts until the signal. Without `start.last` it first asks a node for its position, or for its error. */
-  static async begin(client: Requester, glob: string, start: Start, progress: Progress, signal: AbortSignal): Promise<Watch> {
-    const [watch, { sharing }] = [new Watch(client, glob, progress, signal), client];
-    const { isOffered } = sharing;
-    if (isOffered && start.last !== undefined) {
-      watch.join(start.last);
-      return watch;
-    }
+  /** Begins a watch that lasts until the signal. The head of sharing.ts says in which stream, and when the call waits for a node. */
+  static async begin(client: Requester, selection: Selection, start: Start, progress: Progress, signal: AbortSignal): Promise<Watch> {
+    const [watch, { sharing }, begun] = [new Watch(client, selection, progress, signal), client, performance.now()];
+    const isAlone = !sharing.isOffered || (start.mayBeShort === true && sharing.admitAlone(signal));
+    if (!isAlone && (await watch.beginShared(start))) return watch;
 
-    const isAlone = !isOffered || (start.mayBeShort === true && sharing.admitAlone(signal));
-    let stream = await watch.request(start, signal, !isAlone);
-    if (stream.isOfDirectory) {
-      stream.close();
-      watch.glob = globBelow(glob);
-      stream = await watch.request(start, signal, !isAlone);
-    }
-    if (isOffered && !stream.position) sharing.noteRefusal();
-    if (stream.isOnlyChecked) watch.join(stream.position);
-    else if (!signal.aborted) watch.beginAlone(stream);
+    const stream = await watch.request(start, signal, performance.now() - begun);
+    if (!signal.aborted) watch.beginAlone(stream);
     return watch;
   }
 
-  /** Sends the watch to a node. With `onlyCheck`, the answer is a stream only if a proxy removes that header. */
-  private request({ rev, last, inBackground = false }: Start, signal: AbortSignal, onlyCheck = false): Promise<Stream> {
-    const { client, glob, progress } = this;
-    const headers: Record<string, string> = last === undefined ? {} : { "Last-Event-ID": last };
-    headers["Doozer-Seen"] = String(progress.seen ?? 0);
-    if (progress.keepsCopy) headers["Doozer-Until"] = "rights-change";
-    if (onlyCheck) headers[checkHeader] = "1";
-    const query = { glob, rev: last === undefined ? rev : undefined };
-    const timeout = last === undefined ? client.timeout : Math.max(client.timeout, client.nodes.roundTime);
-    return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal, queueTime: onlyCheck ? queueTime : 0 }, Infinity);
+  /** Adds the watch to the shared stream. Returns false if that has ended the watch, or has not carried it in time. */
+  private async beginShared({ rev, last, hasRead, inBackground }: Start): Promise<boolean> {
+    const { client, signal } = this;
+    const position = last ?? (rev === undefined || rev === 0 ? undefined : String(rev - 1));
+    const mayReturnAtOnce = hasRead && (inBackground || client.sharing.isFlowing);
+    const inbox = this.join(position);
+    if (inbox && !mayReturnAtOnce) await within(inbox.settled, Math.min(client.timeout / 2, longestBeat));
+    signal.throwIfAborted();
+    if (mayReturnAtOnce || inbox?.wasCarried) return true;
+    inbox?.discard();
+    this.inbox = undefined;
+    return false;
+  }
+
+  /** Opens a stream for this watch alone. `spent` is the part of the client's timeout that has already passed. */
+  private request({ rev, last, inBackground = false }: Start, signal: AbortSignal, spent = 0): Promise<Stream> {
+    const { client, selection, progress } = this;
+    const headers: Record<string, string> = { "Doozer-Seen": String(progress.seen ?? 0), "Doozer-Until": untilRightsChange };
+    if (last !== undefined) headers["Last-Event-ID"] = last;
+    const query = { ...queryOf(selection), rev: last === undefined ? rev : undefined };
+    const timeout = last === undefined ? Math.max(client.timeout - spent, client.timeout / 2) : Math.max(client.timeout, client.nodes.roundTime);
+    return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, Infinity);
   }
 
   private ownStream(): OwnStream {
-    this.own ??= new OwnStream(this.client, this.glob, this.progress, (signal) => this.request({ last: this.last, inBackground: true }, signal));
+    this.own ??= new OwnStream(this.client, this.selection.glob, this.progress, (signal) => this.request({ last: this.last, inBackground: true }, signal));
     return this.own;
   }
 
@@ -132,19 +141,19 @@ export class Watch {
     });
   }
 
-  /** Lets the shared stream carry the watch after a position. */
-  private join(position: string): void {
-    if (this.signal.aborted) return;
-    const [{ sharing }, { glob, progress }] = [this.client, this];
-    const spec = { glob: glob || "/**", after: position, seen: progress.seen ?? 0, until: progress.keepsCopy ? "rights-change" : undefined };
+  /** Lets the shared stream carry the watch after a position, or from now on. Returns its inbox, unless the watch has ended. */
+  private join(position: string | undefined): Inbox | undefined {
+    if (this.signal.aborted) return undefined;
+    const [{ sharing }, { selection, progress }] = [this.client, this];
     clearTimeout(this.joinTimer);
-    this.inbox = new Inbox(spec, progress, sharing.budget, () => this.closeOwn());
+    this.inbox = new Inbox({ ...selection, after: position, seen: progress.seen ?? 0 }, progress, sharing.budget, () => this.closeOwn());
     sharing.add(this.inbox, this.inbox.signal);
     this.wake();
+    return this.inbox;
   }
 
   /** Returns the next change, or undefined after the signal. */
-  async next(): Promise<Change | undefined> {
+  async next(): Promise<InstanceChange | undefined> {
     this.busy += performance.now() - this.takenAt;
     if (this.busy > turn) {
       this.busy = 0;
@@ -188,21 +197,22 @@ export class Watch {
   }
 
   /** Counts a change as received by the program. */
-  private take(told: Told): Change {
+  private take(told: Told): InstanceChange {
     [this.progress.hasMore, this.progress.seen, this.takenAt] = [told.more === true, told.rev, performance.now()];
     this.client.seenChanges.note(told.rev, told);
-    const value = valueIn(told);
-    return value === undefined ? { path: told.path, rev: told.rev } : { path: told.path, rev: told.rev, value };
+    const [{ path, rev, instance }, value] = [told, valueIn(told)];
+    if (value === undefined) return { path, rev };
+    return instance ? { path, rev, value, instance } : { path, rev, value };
   }
 }
 
-/** Returns whether a watch has settled at a node that serves shared streams. */
+/** Returns whether a watch has settled at a node, so that it may return to the shared stream. */
 function mayReturn({ stream, opened }: Resumer, { problem, hasMore }: Progress): boolean {
   return !!stream?.position && performance.now() - opened >= stream.beat / 2 && !problem && !hasMore;
 }
 
 /** Yields the changes of a watch whose signal is that of `end`, and aborts that at its end. */
-export async function* changesOf(begun: Promise<Watch>, end: AbortController): AsyncGenerator<Change, void, undefined> {
+export async function* changesOf(begun: Promise<Watch>, end: AbortController): AsyncGenerator<InstanceChange, void, undefined> {
   try {
     const watch = await begun;
     for (let change = await watch.next(); change; change = await watch.next()) yield change;

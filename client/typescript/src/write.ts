@@ -1,6 +1,7 @@
 // Lets a write be sent again safely. All attempts of a write carry the same random id, and the same stamp, which is a token from an earlier
 // answer of a node. The cluster applies only one of these attempts: see doc/http.md.
 import type { Fields } from "./answer.js";
+import { isOldNodes } from "./api_level.js";
 import { type DoozerError, OutcomeUnknown } from "./errors.js";
 import { blockedTime, stampFresh } from "./timeouts.js";
 
@@ -194,7 +195,7 @@ export class Write {
     // A missing session or a taken lock is final. The session itself removes any place that the other attempts create in the lock's queue.
     if (this.claim && [404, 423].includes(error.status)) throw error;
     // These errors are final too: no other attempt would find the missing session (404), or a cluster with journals (501).
-    if (this.repeatable && [404, 501].includes(error.status)) throw error;
+    if (this.repeatable && [404, 501].includes(error.status) && !isOldNodes(error)) throw error;
     if (headers?.has("Doozer-Recorded") || error.reason === "NOT_DURABLE") {
       if (this.repeatable && error instanceof OutcomeUnknown) return "as usual";
       throw error;

@@ -28,7 +28,7 @@ for (const job of JSON.parse(readFileSync(process.argv[3], "utf8"))) {
 }
 process.stdout.write("", () => process.exit(0)); // The session stays open, so that the test finds its files.
 
-// A creation, and each change with the file's own revision, takes one request.
+// Each write takes one request, with the revision of the file or of the tree, and also if it fails.
 const counted = new Client(process.argv[2], { timeout: 60_000 });
 const [ask, asked] = [counted.nodes.ask.bind(counted.nodes), []];
 counted.nodes.ask = (request) => {
@@ -38,5 +38,9 @@ counted.nodes.ask = (request) => {
 const created = await counted.set("/counted", "", { rev: 0 });
 const changed = await counted.set("/counted", "", { rev: created });
 await counted.delete("/counted", { rev: await counted.commit(put("/counted", "", changed)) });
-assert.deepEqual(asked, ["PUT", "PUT", "POST", "DELETE"]);
+await assert.rejects(counted.set("/counted", "", { rev: changed }), Mismatch);
+await assert.rejects(counted.commit(del("/counted", changed)), Mismatch);
+await counted.set("/counted-tree", "", { rev: changed });
+await counted.commit(...Array.from({ length: 20 }, (_, i) => put(`/counted-${i}`, "", changed)));
+assert.deepEqual(asked, ["PUT", "PUT", "POST", "DELETE", "PUT", "POST", "PUT", "POST"]);
 await counted.close();

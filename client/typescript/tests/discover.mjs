@@ -1,7 +1,8 @@
 // Checks `Client.discover`. The arguments are the table of instances and a node.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { Client, del, NoInstance, OldCopy, put } from "doozer-client";
+import { until } from "./fake_node.mjs";
 
 const table = JSON.parse(readFileSync(process.argv[2], "utf8"));
 const connect = () => new Client(process.argv[3], { timeout: 60_000 });
@@ -12,8 +13,9 @@ const warnings = [];
 console.warn = (text) => warnings.push(text);
 const names = (instances) => instances.map(({ name }) => name);
 
+const bytesOf = ({ value, hex }) => new Uint8Array(hex ? Buffer.from(hex, "hex") : Buffer.from(value));
+
 async function parsesTheTable() {
-  const bytesOf = ({ value, hex }) => new Uint8Array(hex ? Buffer.from(hex, "hex") : Buffer.from(value));
   const rev = await db.commit(...table.values.map((row, at) => put(`/services/all/${at}`, bytesOf(row))));
   const service = await db.discover("/services/all");
   for (const [at, row] of table.values.entries()) {
@@ -24,6 +26,31 @@ async function parsesTheTable() {
     assert.deepEqual(found, error ? undefined : { name: String(at), ...fields, standby, value: bytesOf(row), rev }, value ?? hex);
     assert.deepEqual(told.map((text) => text.includes(error)), error ? [true] : [], `${value ?? hex}: ${told}`);
   }
+}
+
+/** Runs a call while no request gets through. */
+async function duringOutage(call) {
+  const real = globalThis.fetch;
+  globalThis.fetch = () => Promise.reject(new Error("the network is down"));
+  return call().finally(() => (globalThis.fetch = real));
+}
+
+/** A saved copy has the fields from the node. One of release 1.11.0 has only raw values, and gives the same instances. */
+async function readsBothKindsOfCopies() {
+  await db.commit(...table.values.map((row, at) => put(`/services/raw/${at}`, bytesOf(row))));
+  const { instances } = await db.discover("raw", { save: "raw.json" });
+  await reopen();
+  const saved = JSON.parse(readFileSync("raw.json", "utf8"));
+  const startWith = async (change) => {
+    await reopen();
+    writeFileSync("raw.json", JSON.stringify({ ...saved, files: saved.files.map((file) => ({ ...file, ...change })) }));
+    return duringOutage(() => db.discover("raw", { save: "raw.json", wait: 0 }));
+  };
+  const fieldsOf = (list) => list.map(({ value, ...fields }) => fields);
+  assert.deepEqual(fieldsOf((await startWith({ value: "", base64: undefined })).instances), fieldsOf(instances), "the fields count, and not the values");
+  assert.deepEqual((await startWith({ instance: { port: "damaged" } })).instances, instances);
+  assert.deepEqual((await startWith({ instance: undefined })).instances, instances);
+  await until("the copy has the fields again", () => JSON.parse(readFileSync("raw.json", "utf8")).files.every((file) => file.instance));
 }
 
 async function findsStandbys() {
@@ -70,7 +97,7 @@ async function followsChanges() {
   for (let i = 0; i < 2; i++) await db.set("/services/www/bad", "0.0.0.0:1");
   await db.set("/services/www/c", "c:1");
   assert.deepEqual(names(await waiting), ["a", "b", "c"]);
-  assert.equal(service.instances[0], a, "an unchanged value is not parsed again");
+  assert.equal(service.instances[0], a, "an unchanged instance stays the same object");
   assert.equal(warnings.length, 1, String(warnings));
 
   // A slow loop gets only the latest list.
@@ -99,12 +126,9 @@ async function startsWithSavedCopy() {
   await db.discover("/services/saved", { save: "saved.json" });
   await reopen();
 
-  const real = globalThis.fetch;
-  globalThis.fetch = () => Promise.reject(new Error("the network is down"));
-  const service = await db.discover("/services/saved", { save: "saved.json", wait: 0 });
+  const service = await duringOutage(() => db.discover("/services/saved", { save: "saved.json", wait: 0 }));
   assert.deepEqual(service.active.map(({ address }) => address), ["a:1"]);
   assert.ok(service.problem instanceof OldCopy);
-  globalThis.fetch = real;
   await db.set("/services/saved/b", "b:1");
   for await (const list of service.updates()) if (list.length === 2) break;
   assert.deepEqual([service.problem, service.age], [undefined, 0]);
@@ -138,7 +162,7 @@ async function keepsServersWhileRelisting() {
   globalThis.fetch = real;
 }
 
-for (const test of [parsesTheTable, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
+for (const test of [parsesTheTable, readsBothKindsOfCopies, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
   warnings.length = 0;
   await test();
   await reopen();

@@ -75,15 +75,35 @@ await late.close();
 
 // A registration whose session ends before its first write begins another one.
 for (const check of [undefined, { run: async () => true }]) {
+  let ended;
   db.nodes.ask = async (request) => {
     const answer = await ask(request);
     if (request.path !== "/v1/sessions") return answer;
     db.nodes.ask = ask;
-    await db.delete(`/ctl/sess/${(await answer.clone().json()).session}`);
+    ended = (await answer.clone().json()).session;
+    await db.delete(`/ctl/sess/${ended}`);
     return answer;
   };
   const early = await db.register("/early", "a", "x", check);
-  assert.deepEqual([early.state, early.names.length], ["alive", 2]);
+  assert.deepEqual([early.state, early.session.name === ended], ["alive", false]);
   await early.close();
 }
+
+// A registration that has its session takes one request for each change, and keeps a value that its program has written.
+console.warn = () => undefined; // of the failing check
+let [isHealthy, requests] = [true, []];
+db.nodes.ask = (request) => {
+  if (!request.path.startsWith("/v1/sessions")) requests.push(`${request.method} ${request.path}`);
+  return ask(request);
+};
+const admin = new Client(process.argv[2], { timeout: 60_000 });
+const hasText = async (text) => (await admin.walk("/kept/a")).files[0]?.text === text;
+const kept = await db.register("/kept", "a", "first", { run: async () => isHealthy, interval: 50, failures: 1 });
+await until("it is listed", () => kept.outcome.listed);
+requests = [];
+await admin.set("/kept/a", "second");
+await until("it has the new value", () => new TextDecoder().decode(kept.value) === "second");
+for (isHealthy of [false, true]) await until("it follows its health", () => kept.outcome.listed === isHealthy);
+assert.deepEqual([await hasText("second"), requests], [true, Array(3).fill("PUT /v1/instances/kept/a")]);
+await kept.close();
 console.log("all is well");

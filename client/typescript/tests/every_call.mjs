@@ -64,7 +64,7 @@ const cases = {
   "idle Mirror.wait": [(t) => t.db.mirror(t.file), async (t, mirror) => (await mirror.wait(await change(t))).files.get(t.file).text === "new"],
   "idle Session.lock": [waitInQueue, (t, [held, waiter]) => held.release().then(async () => holds(t, await waiter))],
   "idle Session.semaphore": [waitInPool, (t, [held, waiter]) => held.release().then(async () => (await waiter).held && (await count(t)) === 2)],
-  "idle Lock.waitLost": [lock, (_, held) => other.delete(held.check.path).then(() => held.waitLost())],
+  "idle Lock.waitLost": [lock, (_, held) => other.delete(held.check.path, { now: true }).then(() => held.waitLost())],
 };
 
 // Methods that send no request, or are private. Add no private one: it would collide with that of a subclass.
@@ -73,7 +73,7 @@ const exempt = {
   Session: `waitChange enter watchLocks guard readLock lose sendRenewal noteAnswer checkOpen take takeTurn leaveLatePlaces
     leaveRevivedPlaces hold awaitLock lossOr deletePlace findPlace commitDurably`,
   Lock: "",
-  Registration: "writeFirst write sendFile readMark repair read keep update awaitChange",
+  Registration: "keep update",
   Mirror: `start connectFirst showSaved run connect losesShownFile readState follow offer confirm save fail finish wake check get changes
     differences close`,
 };

@@ -54,6 +54,18 @@ async function checkHungNode(urls) {
   hung.close();
 }
 
+/** Lets `fail` handle the next request of a registration. Returns a function that tells whether that has happened. */
+function failNextReport(fail) {
+  const { ask } = db;
+  db.ask = async (...request) => {
+    const send = () => ask.apply(db, request);
+    if (!request[1].startsWith("/v1/instances/")) return send();
+    db.ask = ask;
+    return fail(send);
+  };
+  return () => db.ask === ask;
+}
+
 /**
  * After the loss of its session, a registration writes the file again, also if the first attempt fails. A later registration keeps
  * the name.
@@ -62,11 +74,9 @@ async function checkRegistration() {
   const link = "/ctl/link/services/web/2";
   const registration = await db.register("/services/web", "2", "10.0.0.8:80");
   const owner = registration.session.name;
-  const send = db.send;
-  db.send = async () => {
-    db.send = send;
+  const hasFailed = failNextReport(() => {
     throw new doozer.Unavailable("a test");
-  };
+  });
   await db.delete("/ctl/sess/" + owner);
   skip((1000 * LEASE) / 3); // the next renewal notices the end
   for (const end = performance.now() + 60_000; ; await sleep(50)) {
@@ -75,7 +85,7 @@ async function checkRegistration() {
     // The cluster has the file before the registration has its new session.
     if (now && now.text !== owner && now.text === registration.session.name) break;
   }
-  assert.equal(db.send, send, "the first attempt failed");
+  assert.ok(hasFailed(), "the first attempt failed");
 
   // A restore brings back the file of an earlier process, whose session has ended.
   await db.commit(doozer.put("/services/web/2", "10.0.0.7:80"), doozer.put(link, "ended"));
@@ -111,12 +121,10 @@ async function checkHealth() {
   };
   const registration = await db.register("/services/web", "3", "10.0.0.9:80", { run, interval: 20, timeout: 500, failures: 2 });
   await awaitFiles("3", "", "the disk is full");
-  const send = db.send;
-  db.send = async (...transaction) => {
-    db.send = send;
-    await db.send(...transaction);
+  const hasFailed = failNextReport(async (send) => {
+    await send();
     throw new doozer.OutcomeUnknown("a test");
-  };
+  });
   for (const [next, listed, reason] of [
     ["", "10.0.0.9:80", ""],
     ["hangs", "", "no result within 0.5 s"],
@@ -125,7 +133,7 @@ async function checkHealth() {
     problem = next;
     await awaitFiles("3", listed, reason);
   }
-  assert.ok(db.send === send && !registration.replaced, "an answer was lost");
+  assert.ok(hasFailed() && !registration.replaced, "an answer was lost");
   await db.delete("/ctl/sess/" + (await db.get("/ctl/link/services/web/3")).text);
   problem = "ill";
   await awaitFiles("3", "", "ill");

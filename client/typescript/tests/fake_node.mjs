@@ -13,7 +13,7 @@ export async function until(what, holds) {
   for (const end = performance.now() + 60_000; !(await holds()); await sleep(5)) assert.ok(performance.now() < end, `never: ${what}`);
 }
 
-/** Serves walks, watches and sessions. */
+/** Serves walks, single watches and sessions. Like some proxies, it refuses shared streams. */
 export class FakeNode {
   rev = 5;
   cluster = "A";
@@ -35,6 +35,7 @@ export class FakeNode {
   }
 
   answer(url, response) {
+    if (url.startsWith("/v1/watches")) return void response.writeHead(406).end();
     this.asked.push(url);
     const send = ({ status = 200, ...told }) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(told));
     const [, refusal] = [...this.refusals].find(([start]) => url.startsWith(start)) ?? [];

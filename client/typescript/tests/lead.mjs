@@ -42,8 +42,8 @@ assert.deepEqual([leader.text, leader.token, terms[0].held, warnings.length], ["
 
 // It leads again after the loss of its place, of its session as in a restore, and of the contact with the cluster.
 const losses = [
-  ({ check }) => admin.delete(check.path),
-  ({ check }) => admin.delete(check.path.replace(/^\/e\/(.*)-http$/, "/ctl/sess/$1")),
+  ({ check }) => admin.delete(check.path, { now: true }),
+  ({ check }) => admin.delete(check.path.replace(/^\/e\/(.*)-http$/, "/ctl/sess/$1"), { now: true }),
   async (term) => {
     failure = outage;
     skip(600_000);
@@ -70,7 +70,7 @@ const works = [
   () => undefined,
   () => Promise.reject(outage),
   () => Promise.reject(refusal),
-  ({ check }) => admin.delete(check.path).then(() => db.commit(check, put("/done", ""))),
+  ({ check }) => admin.delete(check.path, { now: true }).then(() => db.commit(check, put("/done", ""))),
   () => Promise.reject(own),
 ];
 await assert.rejects(db.lead("/e", (term) => works.shift()(term)), (why) => why === own);

@@ -67,7 +67,9 @@ async function startNode(steps) {
   const node = createServer(async ({ url, headers }, response) => {
     const sendJSON = (status, told) => response.writeHead(status, { "Content-Type": "application/json" }).end(JSON.stringify(told));
     const position = headers["last-event-id"] ?? "";
-    if (url.includes("limit=1")) {
+    if (url.startsWith("/v1/watches")) {
+      response.writeHead(406).end(); // as a proxy would; so the mirror has a stream of its own
+    } else if (url.includes("limit=1")) {
       sendJSON(200, { rev: rev + 1, files: [] });
     } else if (url.startsWith("/v1/walk")) {
       const step = await steps.take();

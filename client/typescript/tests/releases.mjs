@@ -56,7 +56,7 @@ for (const take of takers) {
   await session.close();
   assert.equal(await count(path), 0);
   const lost = await other.session();
-  await other.delete(lost.check.path);
+  await other.delete(lost.check.path, { now: true });
   await assert.rejects(lost.set(`${path}/id`, "d", { rev: 0 }), SessionLost);
 }
 

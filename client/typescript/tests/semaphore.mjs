@@ -15,7 +15,7 @@ await assert.rejects(c.semaphore("/pool", 501), /1 to 500/);
 const waiter = c.semaphore("/pool", 2);
 await until("it has a place", async () => (await db.list("/pool")).length === 3);
 assert.equal(await Promise.race([second.waitLost(3000), waiter]), false); // although it is not the first of the queue
-await db.delete(second.check.path);
+await db.delete(second.check.path, { now: true });
 assert.ok((await second.waitLost()) && first.held);
 assert.ok(first.token < second.token && second.token < (await waiter).token);
 

@@ -60,14 +60,33 @@ const hang = (r) => sleep(3_600_000, undefined, { signal: r.signal });
 /** A short watch begins with a stream of its own, however many have come before it. */
 async function checkShortWatches(db, keep) {
   keep(await db.mirror(`${dir}/settings`));
-  const [checks, open] = [[], db.nodes.open.bind(db.nodes)];
-  db.nodes.open = (r, silence) => checks.push(r.headers["Doozer-Check"]) && open(r, silence);
+  const [opened, open] = [[], db.nodes.open.bind(db.nodes)];
+  db.nodes.open = (r, silence) => opened.push(r.path) && open(r, silence);
   for (let i = 0; i < 20; i++) {
     const watch = db.watch(`${dir}/result`);
     assert.equal(await db.set(`${dir}/result`, ""), await nextRev(watch));
     await watch.return();
   }
-  assert.deepEqual(checks.filter(Boolean), []);
+  assert.equal(opened.filter((path) => path === "/v1/watch").length, 20);
+}
+
+/** Mirrors, registrations, and watches beyond the first 16 begin in the shared stream, without a request of their own. */
+async function checkSharedStart(db, keep) {
+  const [opened, open] = [[], db.nodes.open.bind(db.nodes)];
+  db.nodes.open = (r, silence) => opened.push(r.path) && open(r, silence);
+  db.sharing.admitAlone = () => false;
+  const [mirror, watch] = [keep(await db.mirror(`${dir}/start`)), keep(db.watch(`${dir}/start`))];
+  keep(await db.register(dir, "starter", ""));
+  const rev = await db.set(`${dir}/start/a`, "");
+  await mirror.wait(rev);
+  assert.deepEqual([await nextRev(watch), await nextRev(keep(db.watch(`${dir}/start`, { rev })))], [rev, rev]);
+  assert.deepEqual(new Set(opened), new Set(["/v1/watches"]));
+
+  // A watch that the node refuses gets its own error, and the others stay.
+  await assert.rejects(db.watch("/forbidden/*").next(), Denied);
+  await assert.rejects(db.watch("no/slash*").next(), { status: 400 });
+  assert.equal(await db.set(`${dir}/start/a`, ""), await nextRev(watch));
+  assert.deepEqual([opened.filter((path) => path === "/v1/watch").length, db.sharing.isOffered], [2, true]);
 }
 
 /** A watch joins the shared stream while its reader waits, is inside a transaction, or has read nothing. Each gets each change once. */
@@ -164,7 +183,7 @@ async function checkSlowReader(db, keep, carried) {
   const [inbox, revs] = [[...carried].find(({ spec }) => spec.glob.endsWith("/long")), []];
   while (revs.length < 8) revs.push(await admin.set(`${dir}/long`, "x".repeat(1 << 19)));
   await until("the watch has left", () => carried.size === 1);
-  await admin.delete(lock.check.path);
+  await admin.delete(lock.check.path, { now: true });
   assert.ok((await lock.waitLost(60_000)) && inbox.size < 3 << 20);
   for (const rev of revs) assert.equal(await nextRev(slow), rev);
 }
@@ -219,17 +238,17 @@ async function checkShortHistory(db, keep, carried) {
   await until("all have returned", () => carried.size === 3 && !before.some((watch) => carried.has(watch)));
   await mirror.wait(await admin.set(`${dir}/short`, ""));
   assert.ok(lock.held);
-  await admin.delete(lock.check.path);
+  await admin.delete(lock.check.path, { now: true });
   assert.ok(await lock.waitLost(60_000));
 }
 
-/** A node accepts the watches, and the stream reaches one that does not know its route. */
-async function checkOlderNode(db, keep) {
+/** If the route of shared streams is unknown, as behind a proxy that rewrites it, watches and locks work without it. */
+async function checkUnknownRoute(db, keep) {
   const open = db.nodes.open.bind(db.nodes);
   db.nodes.open = (r, silence) => open({ ...r, path: r.path.replace("watches", "unknown") }, silence);
   const [watch, lock] = [keep(db.watch(`${dir}/old`)), await keep(await db.session()).lock(`${dir}/lock`)];
   assert.equal(await admin.set(`${dir}/old`, ""), await nextRev(watch));
-  await admin.delete(lock.check.path);
+  await admin.delete(lock.check.path, { now: true });
   assert.ok(await lock.waitLost(60_000));
   await until("the refusal is noted", () => !db.sharing.isOffered);
   assert.equal(await admin.set(`${dir}/old`, ""), await nextRev(watch));
@@ -242,7 +261,7 @@ async function checkLockWithoutStream(db, keep, carried) {
   changeSharedRequests(db, hang);
   keep(db.watch(`${dir}/any`));
   await until("the stream has closed", () => ![...carried][0].isLive);
-  await admin.delete(lock.check.path);
+  await admin.delete(lock.check.path, { now: true });
   assert.ok(await lock.waitLost(60_000));
 }
 
@@ -264,8 +283,8 @@ async function checkWarnings(db, keep) {
 }
 
 const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkBudget];
-const ofLife = [checkShortWatches, checkJoin, checkJoinTooLate, checkClose];
-for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkLockInFleet, checkErrors, checkShortHistory, checkOlderNode, checkWarnings]) {
+const ofLife = [checkShortWatches, checkSharedStart, checkJoin, checkJoinTooLate, checkClose];
+for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkLockInFleet, checkErrors, checkShortHistory, checkUnknownRoute, checkWarnings]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
   db.nodes.choice.takeRedial = () => false; // on a busy machine, hedges would add to the counted connections
   dials = 0;

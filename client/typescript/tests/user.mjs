@@ -31,9 +31,9 @@ globalThis.fetch = (...request) => {
   return fetch(...request);
 };
 const mirror = await db.mirror("/shop/**", { save: "shop.json", wait: 60_000 });
-assert.deepEqual([mirror.get("/shop/keys/pay").value.length, [...routes]], [5000, ["/v1/walk", "/v1/watch", "/v1/watches"]]);
+assert.deepEqual([mirror.get("/shop/keys/pay").value.length, [...routes]], [5000, ["/v1/walk", "/v1/watches"]]);
 
-// A mirror and follow get the files that become visible, and lose the others. A watch only continues.
+// A mirror and follow get the files that become visible, and lose the others. A watch ends.
 const [following, watching] = [db.follow("/shop/**"), db.watch("/shop/**")];
 const next = async (changes) => (await changes.next()).value.path;
 assert.deepEqual([await next(following), await next(following)], ["/shop/keys/pay", "/shop/title"]);
@@ -43,7 +43,8 @@ const { value } = await mirror.changes().next();
 assert.deepEqual(value.map(({ path, now }) => [path, now?.text]), [["/shop/db/host", "192.0.2.7"], ["/shop/keys/pay", undefined]]);
 assert.deepEqual([await next(following), await next(following)], ["/shop/keys/pay", "/shop/db/host"]);
 await mirror.wait(await admin.set("/shop/title", "two"));
-assert.deepEqual([await next(watching), mirror.problem], ["/shop/title", undefined]);
+assert.equal(mirror.problem, undefined);
+await assert.rejects(watching.next(), { name: "TooLate", reason: "RIGHTS_CHANGED" });
 await until("the copy is written again", () => existsSync("shop.json"));
 await Promise.all([following.return(), watching.return()]);
 

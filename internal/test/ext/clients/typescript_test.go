@@ -49,6 +49,14 @@ func TestTypeScriptSessionInDoubt(t *testing.T) {
 	runNodeTest(t, "doubt.mjs", webtest.StartLoneNode(t).Web)
 }
 
+// At a node of 1.11.0, a call works or fails with the step to take. Running watches and registrations wait.
+func TestTypeScriptAtOldNodes(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	oldURL, newURL := startMixedCluster(t)
+	runNodeTest(t, "old_nodes.mjs", oldURL, newURL)
+}
+
 func TestTypeScriptConnections(t *testing.T) {
 	t.Parallel()
 	runNodeTest(t, "connections.mjs")

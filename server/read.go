@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
@@ -254,7 +255,7 @@ func (rd *read) walkReply(f *store.File, flags int32) reply {
 		since:  since{f.Created, f.Writes},
 	}
 	if rd.parsed {
-		r.instance = api.InstanceOf(f.Value)
+		r.instance = services.FieldsOf(f.Value)
 	}
 	return r
 }

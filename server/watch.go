@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
@@ -209,7 +210,7 @@ func (w *watchStream) sendFirstEvent(ctx context.Context) error {
 // addInstance adds the fields of an instance to the response for ev, if the client has asked for them.
 func (w *watchStream) addInstance(r *reply, ev *store.Event) {
 	if w.parsed && !ev.Del {
-		r.instance = api.InstanceOf(ev.Value)
+		r.instance = services.FieldsOf(ev.Value)
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/store"
 )
 
@@ -54,7 +54,7 @@ func (e *encodedChanges) encode(ev *store.Event, parsed bool) ([]byte, error) {
 		if !ev.Del {
 			c.wholeValue = newWholeValue(ev.Value)
 			if parsed {
-				c.Instance = api.InstanceOf(ev.Value)
+				c.Instance = services.FieldsOf(ev.Value)
 			}
 		}
 		entry.json, entry.err = json.Marshal(c)

@@ -91,7 +91,7 @@ func newCallersList(v visible.View, dir string, glob store.Glob, tag string) *ca
 	list := &callersList{Service: dir, Rev: v.Applied(), Active: []string{}, Instances: []callersInstance{}}
 	best := int32(math.MaxInt32)
 	v.Walk(glob, func(file string, value []byte, _ int64) bool {
-		in := api.InstanceOf(value)
+		in := services.FieldsOf(value)
 		if tag == "" || slices.ContainsFunc(in.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) {
 			list.Instances = append(list.Instances, callersInstance{Name: path.Base(file), Instance: in})
 			if in.Unusable == nil {

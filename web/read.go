@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
@@ -142,7 +143,7 @@ func (rq *request) serveWalk() error {
 		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {
 			found := wholeFile{Path: f.Path, Rev: f.Rev, wholeValue: newWholeValue(f.Value), JSON: origin.ToJSON(f.Fields)}
 			if parsed {
-				found.Instance = api.InstanceOf(f.Value)
+				found.Instance = services.FieldsOf(f.Value)
 			}
 			return found, len(f.Value)
 		}))

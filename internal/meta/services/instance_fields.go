@@ -1,13 +1,10 @@
-package api
+package services
 
-import (
-	"github.com/ha/doozer/internal/meta/services"
-	"github.com/ha/doozer/proto"
-)
+import "github.com/ha/doozer/proto"
 
-// InstanceOf reads the value of a file as the registration of a server, for the clients that ask for that.
-func InstanceOf(value []byte) *proto.Instance {
-	in, err := services.ParseInstance(value)
+// FieldsOf reads the value of a file as the registration of a server, for the clients that ask for that.
+func FieldsOf(value []byte) *proto.Instance {
+	in, err := ParseInstance(value)
 	if err != nil {
 		return &proto.Instance{Unusable: new(err.Error())}
 	}

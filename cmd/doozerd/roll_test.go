@@ -176,6 +176,8 @@ func TestRollLearnsNameOfBackup(t *testing.T) {
 			assert.Equal(t, 0, run(t.Context(), args, c.Stdout, c.Stderr), c.Stderr)
 		case c.Args[1] == "show":
 			fmt.Fprintln(c.Stdout, "active")
+		case c.Args[1] == "walk":
+			fmt.Fprintln(c.Stdout, `{"path":"/ctl/format","value":"4"}`)
 		case c.Args[1] == "status":
 			fmt.Fprint(c.Stdout, `{"addr":"db1:8046","says":{"version":"v1.11.0","recovery":{"backups":[{"name":"a"}]}}}`)
 		}

@@ -41,6 +41,9 @@ type load struct {
 	wg   sync.WaitGroup
 	rand seeded.Rand
 
+	// hasOldNodes makes the writers use no compare-and-set, for which this client needs a node of its release.
+	hasOldNodes bool
+
 	restUntil atomic.Int64 // in nanoseconds since 1970: see restBefore
 
 	mu      sync.Mutex
@@ -129,6 +132,9 @@ func (w *writer) write(i int) bool {
 	switch i % 3 {
 	case 0:
 		sent.path, compare = fmt.Sprintf("/load/own/%d", w.id), w.rev
+		if w.load.hasOldNodes {
+			compare = client.Clobber
+		}
 	case 1:
 		sent.path = fmt.Sprintf("/load/new/%d/%d", w.id, i)
 	case 2:

@@ -19,8 +19,8 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// A secure cluster of the latest release is upgraded under the load of its own clients and of new
-// ones. Then all of them outlast the death of each node.
+// A secure cluster of the latest release is upgraded under the load of its own client. New clients
+// begin once all nodes are upgraded. Then all of them outlast the death of each node.
 func TestClientsOfBothReleasesThroughUpgrade(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
@@ -38,22 +38,6 @@ func TestClientsOfBothReleasesThroughUpgrade(t *testing.T) {
 	var load sync.WaitGroup
 	defer load.Wait()
 	defer stop()
-	for i := range counters {
-		counters[i].Name = fmt.Sprint("new", i)
-		names = append(names, counters[i].Name)
-		c, err := cluster.User.Dial(ctx)
-		assert.Equal(t, nil, err)
-		load.Go(func() {
-			defer c.Close()
-			for wait.Sleep(ctx, 2*time.Millisecond) {
-				limited, cancel := context.WithTimeout(t.Context(), time.Minute)
-				if err := counters[i].Increment(limited, c); err != nil {
-					t.Error(err)
-				}
-				cancel()
-			}
-		})
-	}
 	awaitWrites := func() {
 		assert.Equal(t, nil, cluster.AwaitWell(ctx))
 		limited, cancel := context.WithTimeout(ctx, time.Minute)
@@ -73,6 +57,22 @@ func TestClientsOfBothReleasesThroughUpgrade(t *testing.T) {
 	for i := range cluster.Machines {
 		awaitWrites()
 		assert.Equal(t, nil, cluster.Restart(ctx, i))
+	}
+	for i := range counters {
+		counters[i].Name = fmt.Sprint("new", i)
+		names = append(names, counters[i].Name)
+		c, err := cluster.User.Dial(ctx)
+		assert.Equal(t, nil, err)
+		load.Go(func() {
+			defer c.Close()
+			for wait.Sleep(ctx, 2*time.Millisecond) {
+				limited, cancel := context.WithTimeout(t.Context(), time.Minute)
+				if err := counters[i].Increment(limited, c); err != nil {
+					t.Error(err)
+				}
+				cancel()
+			}
+		})
 	}
 	awaitWrites()
 

@@ -74,6 +74,7 @@ func TestUpgradeAndBack(t *testing.T) {
 	t.Parallel()
 	old := released(t)
 	u := &upgrade{t: t, members: startClusterOf(t, old, nil, 3), load: newLoad(t, 5*time.Millisecond)}
+	u.load.hasOldNodes = true
 	first := u.members[0]
 	from := set(t, first.c, "/begin", client.Missing, "")
 	u.record = record(t, from+1, first.addr)

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
@@ -57,8 +58,8 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 	mux := runtime.NewServeMux(
 		runtime.WithForwardResponseRewriter(addError),
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, limitedJSON{&runtime.JSONPb{
-			UseProtoNames:  true,
-			DiscardUnknown: true,
+			MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
+			UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 		}}),
 		runtime.WithErrorHandler(explainBodyError),
 		runtime.WithStreamErrorHandler(func(ctx context.Context, err error) *status.Status {

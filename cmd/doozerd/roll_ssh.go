@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"strings"
 	"sync"
 	"time"
 
@@ -90,12 +89,11 @@ func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err er
 // the cluster file. It enables keepalives, so that a dead host does not hold up the roll for its whole
 // time limit. The user's ssh configuration decides everything else.
 func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
-	var line strings.Builder
-	line.WriteString(prefix + "sudo")
+	line := prefix + "sudo"
 	for _, word := range c.Args {
-		line.WriteString(" " + quoteForShell(word))
+		line += " " + quoteForShell(word)
 	}
-	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ServerAliveInterval=15", c.Host, line.String())
+	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ServerAliveInterval=15", c.Host, line)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr
 	cmd.WaitDelay = time.Second // ssh's ControlMaster process outlives ssh, and can keep its output open
 	if err := children.Start(cmd); err != nil {

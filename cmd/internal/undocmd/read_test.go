@@ -40,7 +40,7 @@ func TestManySessionsAreListed(t *testing.T) {
 		links[fmt.Sprint(ctl.Links, "/d/", i)] = plain(fmt.Sprint(i))
 	}
 
-	src := &busySource{Client: c.client}
+	src := &busySource{source: source{Client: c.client}}
 	tree, err := undo.ReadTree(t.Context(), src, "/d", c.put(links))
 	assert.Equal(t, nil, err)
 	assert.Equal(t, "17", tree["/d/17"].Session)
@@ -67,7 +67,7 @@ func TestCommandIsNewIfTheLogIsBusy(t *testing.T) {
 	rev, err := c.command(nil).Push(t.Context(), push)
 	assert.Equal(t, nil, err)
 
-	src, g := &busySource{Client: c.client}, &undo.Goal{Root: "/d"}
+	src, g := &busySource{source: source{Client: c.client}}, &undo.Goal{Root: "/d"}
 	assert.Equal(t, nil, g.ReadPresent(t.Context(), src, rev))
 	m, err := push.Mark.Resume(t.Context(), src, []*undo.Goal{g}, "")
 	assert.Equal(t, nil, err)

@@ -167,7 +167,8 @@ func readsLocally(t *testing.T, n *node) {
 
 // cause returns the node's error, without the client's description of the request.
 func cause(err error) string {
-	if e, ok := errors.AsType[*client.Error](err); ok {
+	var e *client.Error
+	if errors.As(err, &e) {
 		return e.Error()
 	}
 	return fmt.Sprint(err)

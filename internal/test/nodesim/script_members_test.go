@@ -88,7 +88,7 @@ func TestMemberScripts(t *testing.T) {
 func TestSlotForStartingNode(t *testing.T) {
 	testenv.SkipIfShort(t)
 	modeltest.Run(t, 1, func(t *testing.T, seed uint64) {
-		l := layout{members: 3, spares: 1, shortTimeout: true, topology: continents}
+		l := layout{members: 3, spares: 1, shortTimeout: true, distances: distances{topology: continents}}
 		s := on(l, stopped("d")...).then(start.on("d"), sleep(seeded.New(seed).Duration(300*time.Millisecond)),
 			replaceEarly.on("d"), expectWhole.on("")).within(100 * time.Second)
 		mustPass(t, s, seed)

@@ -27,7 +27,7 @@ func stopped(hosts string) []step { return []step{stop.on(hosts), awaitEnd.on(ho
 
 // restarted restarts some nodes, one after the other.
 func restarted(hosts string) (steps []step) {
-	for name := range strings.SplitSeq(hosts, "") {
+	for _, name := range strings.Split(hosts, "") {
 		steps = append(steps, stop.on(name), awaitEnd.on(name), start.on(name), expectWhole.on(""))
 	}
 	return steps

@@ -214,7 +214,7 @@ func (m *quotaModel) run(nodes int, hasQuota bool) {
 		setup, cfg = append(setup, textStep("/ctl/quota/app", fmt.Sprint(modelLimit))), store.Config{}
 	}
 	for _, step := range append([]store.Step{textStep("/ctl/format", "3")}, setup...) {
-		m.log = append(m.log, loggedWrite{mutation: mustTxn(m.t, step)})
+		m.log = append(m.log, loggedWrite{logEntry: logEntry{mutation: mustTxn(m.t, step)}})
 	}
 	for range nodes {
 		n := newFakeNode(m.t, cfg)

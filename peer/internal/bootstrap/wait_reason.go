@@ -46,7 +46,7 @@ func (e *waitError) Error() string { return e.what }
 
 // reasonAfter returns the reason to wait after a failed attempt to get a tree.
 func reasonAfter(err error) waitReason {
-	r := waitReason{What: err.Error()}
+	r := waitReason{Obstacle: recovery.Obstacle{What: err.Error()}}
 	known, ok := errors.AsType[*waitError](err)
 	if ok {
 		r.Cause = known.cause
@@ -150,16 +150,15 @@ func (r waitReason) describeOwnCluster() proto.Wait {
 // describeShortage names the group that lacks a majority, and why each absent journal does not
 // count.
 func (r waitReason) describeShortage() string {
-	var text strings.Builder
-	fmt.Fprintf(&text, "a majority of the journals %v; missing: %s",
+	text := fmt.Sprintf("a majority of the journals %v; missing: %s",
 		r.Lacks.Group, cmp.Or(r.nameJournals(r.Lacks.Missing...), "none"))
 	if r.Lacks.Running != nil {
-		text.WriteString("; in use by a node that still runs: " + r.nameJournals(r.Lacks.Running...))
+		text += "; in use by a node that still runs: " + r.nameJournals(r.Lacks.Running...)
 	}
 	for _, journal := range r.Lacks.Back {
-		text.WriteString("; " + recovery.DescribeBack(r.nameJournals(journal)))
+		text += "; " + recovery.DescribeBack(r.nameJournals(journal))
 	}
-	return text.String()
+	return text
 }
 
 // nameJournals lists journals, each with the address of its node if that is known.

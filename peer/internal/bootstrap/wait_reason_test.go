@@ -21,9 +21,9 @@ import (
 // The id of one journal is a part of the address of another one, and of a word.
 func TestWaitNamesNodesOfJournals(t *testing.T) {
 	r := waitReason{
-		Lacks: &recovery.Shortage{
+		Obstacle: recovery.Obstacle{Lacks: &recovery.Shortage{
 			Group: recovery.JournalGroup{"A", "B", "C", "s"}, Missing: []string{"A", "C"}, Running: []string{"s"},
-		},
+		}},
 		hosts: map[string]string{"A": "DB:1", "B": "b:1", "s": "d:1"},
 	}
 	r.addRound([]seedReply{{Addr: "DB:1", Problem: errors.New("timeout")}, {Addr: "b:1", Answered: true}})
@@ -45,9 +45,9 @@ func TestCauseAndCommandsOfWait(t *testing.T) {
 		{waitReason{Obstacle: lost, command: "d", drill: true}, proto.ReasonWaiting, []string{"d -force-quorum"}},
 		{reasonAfter(errMoreOffers), proto.ReasonStarting, nil},
 		{waitReason{Obstacle: decideNext(ownState{id: "A1"}, 1, early, early).Obstacle}, proto.ReasonNeedsDecision, nil},
-		{waitReason{Rivals: rivals, command: "d", noJournal: true}, proto.ReasonConflict, nil},
+		{waitReason{Obstacle: recovery.Obstacle{Rivals: rivals}, command: "d", noJournal: true}, proto.ReasonConflict, nil},
 		{
-			waitReason{Rivals: rivals, Lacks: new(recovery.Shortage), CanForce: true,
+			waitReason{Obstacle: recovery.Obstacle{Rivals: rivals, Lacks: new(recovery.Shortage), CanForce: true},
 				command: "d"},
 			proto.ReasonConflict, []string{"d -follow K", "d -force-quorum"},
 		},

@@ -354,7 +354,7 @@ func (n *keeperNode) Cluster(ctx context.Context) (c Cluster, ok bool) {
 	defer n.mu.Unlock()
 	count, quorum := n.countAlive()
 	c = Cluster{
-		Now: time.Now().UnixNano(), Applied: n.st.View().Applied(), Quorum: quorum,
+		Info:    consensus.Info{Now: time.Now().UnixNano(), Applied: n.st.View().Applied(), Quorum: quorum},
 		Configs: slices.Clone(n.configs),
 		View:    n.st.View(),
 	}

@@ -16,7 +16,7 @@ func TestFirstJournalIsNotReported(t *testing.T) {
 	set(ctl.Slots+"/0", old)
 	set(ctl.NodeFile(old, ctl.Addr), "a:1")
 	me := &handshake.Identity{ID: "NEW", Addr: "a:1", Journal: "K"}
-	k := &Keeper{Me: me, Store: st, ExpectsDisk: true}
+	k := &Keeper{Config: Config{Me: me, Store: st, ExpectsDisk: true}}
 	assert.Equal(t, "", k.expectedJournal(st.View()))
 
 	set(ctl.NodeFile(old, ctl.Journal), "J")

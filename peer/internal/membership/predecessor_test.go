@@ -26,7 +26,7 @@ func TestPredecessorOfNodeThatDoesNotAnswerItself(t *testing.T) {
 	set(ctl.NodeFile("OLD", ctl.Journal), "J")
 	for journal, want := range map[string]int{"J": 1, "OTHER": 0, "": 0} {
 		me := &handshake.Identity{ID: "NEW", Addr: l.Addr().String(), Journal: journal, Secrets: new(access.Secrets)}
-		k := &Keeper{Me: me, Store: st, Returns: true}
+		k := &Keeper{Config: Config{Me: me, Store: st, Returns: true}}
 		assert.Equal(t, want, len(k.endedPredecessors(t.Context())), journal)
 	}
 }
@@ -40,7 +40,7 @@ func TestNodeClaimsSlotAtItsAddressForLimitedTime(t *testing.T) {
 	for addr, claims := range map[string]bool{"pod:1": true, "spare:1": false} {
 		var now int64
 		me := &handshake.Identity{ID: "NEW", Addr: addr}
-		k := &Keeper{Me: me, Store: st, Returns: true, Now: func() int64 { return now }}
+		k := &Keeper{Config: Config{Me: me, Store: st, Returns: true, Now: func() int64 { return now }}}
 		for _, now = range []int64{0, int64(claimTime) - 1, int64(claimTime)} {
 			k.settleReturn()
 			want := claims && now < int64(claimTime)

@@ -101,7 +101,7 @@ func (c graceCase) run(t *testing.T, ownLease bool) {
 	const step = 250 * time.Millisecond
 	l := newTree(t)
 	l.put(t, ctl.Lease, "6s")
-	m := &troubledMember{tree: l}
+	m := &troubledMember{member: member{tree: l}}
 	k := l.keeper(0)
 	k.Node, k.Now = m, func() int64 { return time.Now().UnixNano() + m.slept.Load() }
 	expire := k.Expire
@@ -171,7 +171,7 @@ func TestOutageAfterOwnLapseRestoresLease(t *testing.T) {
 			l.put(t, ctl.Sessions+"/plain", "")
 			l.put(t, ctl.Sessions+"/own", "")
 			l.put(t, ctl.Links+ctl.Sessions+"/own", "for 2m")
-			m := &troubledMember{tree: l}
+			m := &troubledMember{member: member{tree: l}}
 			k := l.keeper(0)
 			k.Node, k.Now = m, func() int64 { return time.Now().UnixNano() + m.slept.Load() }
 			go k.Expire(t.Context())

@@ -171,9 +171,9 @@ func (w *backward) writeMessage(msg *consensus.Message) {
 		w.writeByte(9 << 3)
 	}
 
-	for _, id := range slices.Backward(msg.IDs) {
-		w.at -= copy(w.b[w.at-len(id):], id)
-		w.writeUvarint(uint64(len(id)))
+	for i := len(msg.IDs) - 1; i >= 0; i-- {
+		w.at -= copy(w.b[w.at-len(msg.IDs[i]):], msg.IDs[i])
+		w.writeUvarint(uint64(len(msg.IDs[i])))
 		w.writeByte(8<<3 | 2)
 	}
 

@@ -15,9 +15,9 @@ func matchingSurvey() (survey, Config) {
 	s := survey{nodes: nodesOf("am bm")}
 	for _, n := range s.nodes {
 		n.Says.Version, n.Says.Recovery.Mode = "v1", proto.ModeDurable
-		s.reports = append(s.reports, report{host: hostOf(n.Addr), role: member, installed: "v1"})
+		s.reports = append(s.reports, report{machine: machine{host: hostOf(n.Addr), role: member}, installed: "v1"})
 	}
-	s.reports = append(s.reports, report{host: "z", role: backup, installed: "v1"})
+	s.reports = append(s.reports, report{machine: machine{host: "z", role: backup}, installed: "v1"})
 	return s, Config{Path: "f", Peers: []string{"a:8046", "b:8046"}, Members: 2}
 }
 

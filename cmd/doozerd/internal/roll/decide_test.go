@@ -59,7 +59,7 @@ func TestDecide(t *testing.T) {
 		"a dead backup":            {afterRestart, 3, noBackup, false, "", "backup", proceed, proceed},
 	} {
 		s := situation{
-			machines: []machine{c.other}, members: c.members, phase: c.phase, resumed: c.resumed,
+			plan: plan{machines: []machine{c.other}, members: c.members}, phase: c.phase, resumed: c.resumed,
 			known:  obstacles(c.known),
 			answer: health.Clearance{OK: c.said == "", State: health.AtRisk, Obstacles: obstacles(c.said)},
 		}
@@ -116,7 +116,7 @@ func TestDecideBeginning(t *testing.T) {
 		"a repair may not help":  {3, broken, "needed", ask, ask},
 	} {
 		s := situation{
-			machines: []machine{c.other}, members: c.members,
+			plan:   plan{machines: []machine{c.other}, members: c.members},
 			answer: health.Clearance{OK: c.said == "", State: health.AtRisk, Obstacles: obstacles(c.said)},
 		}
 		assert.Equal(t, []action{c.real, c.dryRun}, []action{s.decideBeginning(false).action, s.decideBeginning(true).action}, name)

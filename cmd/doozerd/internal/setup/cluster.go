@@ -124,12 +124,12 @@ func NewText(name string, addrs []string, httpPort int, switches ...string) (str
 	if err != nil {
 		return "", err
 	}
-	var further strings.Builder
+	further := ""
 	for _, name := range switches {
-		further.WriteString(asSetting(name, "true") + "\n")
+		further += asSetting(name, "true") + "\n"
 	}
 	created := writtenPrefix + time.Now().UTC().Format(time.RFC3339)
-	return fmt.Sprintf(clusterText, created, name, strings.Join(peers, ", "), len(peers), httpPort, further.String(),
+	return fmt.Sprintf(clusterText, created, name, strings.Join(peers, ", "), len(peers), httpPort, further,
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 

@@ -264,7 +264,7 @@ func TestRotationOnlyAdvances(t *testing.T) {
 		assert.T(t, err == nil && len(changed) == 0, err, changed)
 		steps(t, again)
 	}
-	for line := range strings.SplitSeq(all[0], "\n") {
+	for _, line := range strings.Split(all[0], "\n") {
 		if _, secret, ok := strings.Cut(line, "SECRET="); ok {
 			assert.T(t, !strings.Contains(all[3], secret), line)
 		}

@@ -28,7 +28,7 @@ func TestCounterFindsWrongWrites(t *testing.T) {
 		counter := Counter{Name: "a", increments: []increment{c.told}}
 		files := map[string]client.File{counter.file(): {Since: client.Since{Writes: c.count}}}
 		if c.writes > 0 {
-			files[counter.receipt(0)] = client.File{Rev: 7, Writes: c.writes}
+			files[counter.receipt(0)] = client.File{Rev: 7, Since: client.Since{Writes: c.writes}}
 		}
 		got := strings.Join(counter.Check(files, nil), "\n")
 		assert.T(t, strings.Contains(got, c.want) && (got == "") == (c.want == ""), c, got)

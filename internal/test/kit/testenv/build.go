@@ -35,7 +35,7 @@ func BuildProgramsIn(folder, dir string, packages ...string) error {
 	if err != nil {
 		return err
 	}
-	for main := range strings.FieldsSeq(mains) {
+	for _, main := range strings.Fields(mains) {
 		if _, err := runGo("-C", folder, "run", "-exec", "cp", main,
 			filepath.Join(dir, path.Base(main))); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/rights/visible"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/store"
 )
 
@@ -36,7 +37,7 @@ type sharedStream struct {
 	// its backlog.
 	sentAway atomic.Bool
 
-	mu    sync.Mutex // held during writes
+	mu    wait.Mutex // held during writes
 	out   frames
 	ended int // the number of watches that have ended
 }

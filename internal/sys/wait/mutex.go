@@ -2,19 +2,31 @@ package wait
 
 import "sync"
 
-// Mutex is a sync.Mutex that may be held while time passes, as during a write to a disk. The time
-// of package testing/synctest stands still while a goroutine waits for a sync.Mutex, and goes on
-// while it waits for this one. The zero Mutex is unlocked.
+// Mutex is a lock that may be held during I/O. Package synctest counts its waiters as blocked, unlike those of a
+// sync.Mutex, so virtual time goes on while its holder waits for the network. The zero value is unlocked.
 type Mutex struct {
-	once sync.Once
-	held chan struct{} // cap 1: has an element while the Mutex is locked
+	mu     sync.Mutex
+	free   sync.Cond
+	isHeld bool
 }
 
-// Lock waits until m is unlocked, and locks it.
+// Lock waits until m is free, and takes it.
 func (m *Mutex) Lock() {
-	m.once.Do(func() { m.held = make(chan struct{}, 1) })
-	m.held <- struct{}{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.free.L == nil {
+		m.free.L = &m.mu
+	}
+	for m.isHeld {
+		m.free.Wait()
+	}
+	m.isHeld = true
 }
 
-// Unlock unlocks m, which must be locked.
-func (m *Mutex) Unlock() { <-m.held }
+// Unlock frees m.
+func (m *Mutex) Unlock() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.isHeld = false
+	m.free.Signal()
+}

@@ -53,12 +53,12 @@ var routes = map[string]route{
 	"GET /v1/access":       {fields: "path! below"},
 
 	"GET /v1/files/{path...}":    {fields: "newer=rev wait" + readFields},
-	"PUT /v1/files/{path...}":    {Filling, "ttl session If-Match" + writeFields, (*Source).Value},
-	"DELETE /v1/files/{path...}": {fields: "recurse If-Match" + writeFields},
+	"PUT /v1/files/{path...}":    {Filling, "ttl session If-Match since=rev now" + writeFields, (*Source).Value},
+	"DELETE /v1/files/{path...}": {fields: "recurse If-Match since=rev now revoke" + writeFields},
 	"POST /v1/txn":               {Rich, "Doozer-Note Doozer-Tag" + writeFields, transactionBody},
 
-	"GET /v1/walk":          {kind: Rich, fields: "glob! values" + readFields},
-	"GET /v1/watch":         {fields: "glob! rev page Last-Event-ID Doozer-Beat-Ms=wait Doozer-Seen=rev"},
+	"GET /v1/walk":          {kind: Rich, fields: "glob! values instances" + readFields},
+	"GET /v1/watch":         {fields: "glob! rev page instances Last-Event-ID Doozer-Beat-Ms=wait Doozer-Seen=rev"},
 	"POST /v1/watches":      {body: watchesBody},
 	"GET /v1/changes":       {fields: "glob! except=glob clients journal before=rev skip=limit local limit text"},
 	"GET /v1/last-change":   {fields: "path=directory!"},

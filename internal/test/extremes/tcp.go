@@ -29,6 +29,7 @@ var verbs = map[string]struct {
 	"STAT":   {Ordinary, func(s *Source, q *request) { readAt(s, q, OneOf(s, s.Path(), s.Directory())) }},
 	"GETDIR": {Ordinary, func(s *Source, q *request) { readAt(s, q, s.Directory()); selectPart(s, q) }},
 	"WALK":   {Rich, walk},
+	"LIST":   {Rich, func(s *Source, q *request) { walk(s, q); q.Instances = sometimes(s, 2, true) }},
 	"REV": {Ordinary, func(s *Source, q *request) {
 		readAt(s, q, s.Directory())
 		q.Time = sometimes(s, 4, time.Now().UnixMilli()-int64(s.Number()))
@@ -37,9 +38,10 @@ var verbs = map[string]struct {
 	"WAIT": {Ordinary, func(s *Source, q *request) {
 		q.Path, q.Rev, q.Place = new(s.Glob()), new(s.Rev()), sometimes(s, 4, s.Rev())
 	}},
-	"WATCH": {Rich, func(s *Source, q *request) {
-		q.Path, q.Rev, q.Until = new(s.Glob()), sometimes(s, 4, s.Rev()), sometimes(s, 8, s.Rev())
-		q.Previous, q.SameRights = sometimes(s, 4, true), sometimes(s, 4, true)
+	"WATCH": {Rich, watch},
+	"FOLLOW": {Rich, func(s *Source, q *request) {
+		watch(s, q)
+		q.Limit, q.Instances = sometimes(s, 4, int32(1)), sometimes(s, 2, true)
 	}},
 
 	"SET":  {Filling, set},
@@ -49,6 +51,10 @@ var verbs = map[string]struct {
 		describeWrite(s, q)
 	}},
 	"TXN": {Filling, transaction},
+	"COMMIT": {Filling, func(s *Source, q *request) {
+		transaction(s, q)
+		q.Holder = sometimes(s, 2, OneOf(s, proto.Request_SELF_HOLDS, proto.Request_RUNS, proto.Request_STOPPED))
+	}},
 	"CHECKIN": {Ordinary, func(s *Source, q *request) {
 		q.Path, q.Rev = new(s.NewSession()), new(int64(0))
 		if s.OneIn(3) {
@@ -95,6 +101,11 @@ var verbs = map[string]struct {
 	"CLIENTS": {Refused, func(*Source, *request) {}},
 	"SAVED":   {Refused, func(s *Source, q *request) { q.Rev, q.Value = new(s.Rev()), []byte(s.Text(64)) }},
 	"PEER":    {Refused, func(s *Source, q *request) { q.Value = s.Value() }},
+}
+
+func watch(s *Source, q *request) {
+	q.Path, q.Rev, q.Until = new(s.Glob()), sometimes(s, 4, s.Rev()), sometimes(s, 8, s.Rev())
+	q.Previous = sometimes(s, 4, true)
 }
 
 // sometimes returns the value of an optional field for one in n shapes, and otherwise nil.

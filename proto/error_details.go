@@ -9,15 +9,15 @@ import (
 // they never change. Our own code decides by a Reason. In a response, a detail may follow the number of
 // a step, and continue after a colon: "step 2: over quota: /a has 8 of 10 bytes".
 const (
-	DetailOutcomeUnknown = "outcome unknown"                 // the write may have happened, or may still happen
-	DetailNotDurable     = "outcome unknown: not durable"    // the write was applied, but is not known to be on disk
-	DetailNoQuorum       = "no quorum"                       // no quorum confirmed the read in time
-	DetailNodeFull       = "node full"                       // the node has too many clients or watches
-	DetailOverQuota      = "over quota"                      // the text of store.ErrQuota
-	DetailDenied         = "permission denied"               // the request needs a secret, or another one
-	DetailNoJournals     = "recovery is off"                 // a durable write needs journals
-	DetailValueTooLarge  = "value too large"                 // above MaxValue
-	DetailOldNodes       = "some nodes are too old for this" // the write needs a newer format of mutations
+	DetailOutcomeUnknown = "outcome unknown"              // the write may have happened, or may still happen
+	DetailNotDurable     = "outcome unknown: not durable" // the write was applied, but is not known to be on disk
+	DetailNoQuorum       = "no quorum"                    // no quorum confirmed the read in time
+	DetailNodeFull       = "node full"                    // the node has too many clients or watches
+	DetailOverQuota      = "over quota"                   // the text of store.ErrQuota
+	DetailDenied         = "permission denied"            // the request needs a secret, or another one
+	DetailNoJournals     = "recovery is off"              // a durable write needs journals
+	DetailValueTooLarge  = "value too large"              // above MaxValue
+	DetailLockHeld       = "the lock is held"             // the write would take a lock from a program that may still run
 )
 
 // DetailStep begins the detail of any error of one step of a transaction. The number of the step
@@ -42,7 +42,7 @@ func CutStep(detail string) (step int, rest string) {
 // answer the same, so a client need not ask another one.
 const DetailRecovered = "the cluster has recovered since"
 
-// DetailRightsChanged is the detail of TOO_LATE for a watch that has asked to end when its user's read
+// DetailRightsChanged is the detail of TOO_LATE for a watch whose user's read
 // permissions change. All nodes answer the same.
 const DetailRightsChanged = "the rights of the user have changed"
 

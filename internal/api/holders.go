@@ -30,7 +30,7 @@ import (
 // A waiter's entry is an ordinary file. So a waiter gets no time if its turn comes between the plan and the write.
 
 // ErrLockHeld refuses a write that would take a lock from a holder which may still run.
-var ErrLockHeld = errors.New("the lock is held")
+var ErrLockHeld = errors.New(proto.DetailLockHeld)
 
 // errSessionChanged is the error of a revocation whose session has just set its lock-delay.
 var errSessionChanged = fmt.Errorf("%w: %s", store.ErrRevMismatch, detailSessionChanged)

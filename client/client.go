@@ -20,9 +20,11 @@ type Client struct {
 
 	durable bool       // writes return only when they are on disk: see Durable
 	saved   *SavedCopy // where mirrors keep a copy of their files, or nil: see WithCopy
+	oneFile bool       // a path without wildcards is only one file: see OneFile
 }
 
-// shared is the state that a client has in common with the results of its methods Durable and WithCopy.
+// shared is the state that a client has in common with the results of its methods Durable, OneFile and
+// WithCopy.
 type shared struct {
 	conns   *conn.Manager
 	cfg     *Config // A pointer keeps the secrets out of the output of %s for a Client.
@@ -89,7 +91,11 @@ func (cfg Config) start(
 // is lost if a majority of the members ends before that. To wait for it, repeat Nop until it
 // succeeds, and then look for the write: Nop also succeeds after an outage that has lost it.
 // [Client.Settle] does both for a compare-and-set.
-func (c *Client) Durable() *Client { return &Client{shared: c.shared, durable: true, saved: c.saved} }
+func (c *Client) Durable() *Client {
+	durable := *c
+	durable.durable = true
+	return &durable
+}
 
 // Close closes the connection. Calls and watches that are still open return [ErrClosed], and so do all
 // later ones. The client's mirrors end. The result is always nil.

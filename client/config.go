@@ -74,7 +74,8 @@ type Config struct {
 
 	// Patient makes Dial wait until a node answers or its context ends, so a program can start
 	// before its cluster. Dial still returns at once for errors that waiting cannot solve: an
-	// invalid address or a refused secret. [Open] does not wait at all.
+	// invalid address or a refused secret. [Open] does not wait at all. A request that all nodes are
+	// too old for also waits, and logs a warning, instead of returning ErrOldNodes at once.
 	Patient bool
 
 	// Admit, if not nil, decides whether the client may use a node. It is called for each new

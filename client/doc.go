@@ -34,9 +34,10 @@
 //     of the protocol. Watch, NewSession, Session.Set and [Client.Getdir] do the whole job.
 //   - [Client.Durable] matters only in a cluster that runs in fast mode, where a write is answered
 //     before it is on disk.
-//   - [Client.WatchPrevious], [Client.WatchSameRights], [Client.PastChanges], [Client.Search] and
-//     [Client.ReadAll] are for gateways and caches.
-//   - [Client.Status], [Client.Clients], [Client.Self] and [Client.Nop] are for operators' tools.
+//   - [Client.WatchPrevious], [Client.PastChanges], [Client.Search], [Client.ReadAll] and
+//     [Client.OneFile] are for gateways and caches.
+//   - [Client.Status], [Client.Clients], [Client.Self], [Client.Nop] and [WithHolder] are for
+//     operators' tools.
 //   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
 //     are only for the program that writes a node's journal.
 //
@@ -137,7 +138,7 @@
 // # Watches and mirrors
 //
 // A [Watch] returns every change, and ends with [ErrTooLate] if it cannot. Use it if each change
-// matters, as in a log.
+// matters, as in a log. For both a watch and a mirror, a path stands for itself and all files below it.
 //
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
@@ -209,6 +210,7 @@
 //	ErrOutcomeUnknown  the write happened, did not happen, or will still happen: see Settle
 //	ErrReadonly        nothing was written; write again later
 //	ErrTooLate         the history does not go back that far: Walk, then Watch, or use a Mirror
+//	ErrRightsChanged   the user of a watch may read other files than before; also matches ErrTooLate
 //	ErrOtherCluster    the request or its revision belongs to the cluster that the client used before; also
 //	                   matches ErrTooLate, or ErrRevMismatch for a write
 //	ErrPermission      the request needs a secret, or another one
@@ -223,6 +225,7 @@
 //	ErrUnreachable     no node answers
 //	ErrNoQuorum        a majority of the members is missing, so the latest state is unknown
 //	ErrFull            the nodes have their maximum of clients or watches
+//	ErrOldNodes        the request needs a newer release than the nodes have; nothing was written
 //	ErrLost            the connection of a Pinned client ended
 //	ErrClosed          the client, mirror or registration was closed
 //	ErrNoBoot          the address has only the name of a cluster, and there is no name service
@@ -234,6 +237,7 @@
 //	ErrSessionLost     the session has ended, or may have; so have its locks and files
 //	ErrSessionClosed   Close was called
 //	ErrLocked          TryLock: another session has the lock
+//	ErrLockHeld        the write would take a lock from a program that may still run: see Holder
 //	ErrLockLost        the file of the lock was deleted or overwritten
 //	ErrUnlocked        Unlock was called
 //	ErrTooManyLocks    the session has MaxLocks locks, elections and barriers
@@ -245,8 +249,9 @@ package client
 //
 //   - client.go, open.go, config.go, errors.go: the client, its settings and its errors.
 //   - uri.go, name_service.go, journal.go: addresses, and which nodes the client accepts.
-//   - verbs.go, read_options.go, reason.go: calls with one answer.
+//   - verbs.go, read_options.go, reason.go, holder.go: calls with one answer.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
+//   - glob.go, old_nodes.go: what a path stands for, and transactions at nodes of release 1.11.0.
 //   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
 //   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery.go: local caches.
 //   - session*.go: sessions and their renewal.

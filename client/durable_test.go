@@ -96,7 +96,7 @@ func TestSettleDurable(t *testing.T) {
 		settled <- rev
 	}()
 
-	node.send(refusalOf(node.expect(proto.Request_TXN), proto.Response_REV_MISMATCH, "step 1"))
+	node.send(refusalOf(node.expect(proto.Request_COMMIT), proto.Response_REV_MISMATCH, "step 1"))
 	node.send(eventFor(node.expect(proto.Request_GET), 3, "", "mine", 7))
 	q := node.expect(proto.Request_NOP)
 	assert.T(t, q.GetDurable())
@@ -115,7 +115,7 @@ func TestSettleDurableWithRefusedWait(t *testing.T) {
 		settled <- err
 	}()
 
-	node.send(refusalOf(node.expect(proto.Request_TXN), proto.Response_REV_MISMATCH, "step 1"))
+	node.send(refusalOf(node.expect(proto.Request_COMMIT), proto.Response_REV_MISMATCH, "step 1"))
 	node.send(eventFor(node.expect(proto.Request_GET), 3, "", "mine", 7))
 	node.send(refusalOf(node.expect(proto.Request_NOP), proto.Response_OTHER,
 		"recovery is off: no write can be durable"))

@@ -125,7 +125,7 @@ func TestElectionRun(t *testing.T) {
 				assert.Equal(t, ErrSessionLost, context.Cause(ctx))
 				return ctx.Err()
 			case 3: // its file is deleted, and its next write is refused
-				assert.Equal(t, nil, c.Del(shortContext(t), l.Path(), Clobber))
+				assert.Equal(t, nil, c.Del(atOnce(t), l.Path(), Clobber))
 				_, err := c.Commit(shortContext(t), l.Check(new(Txn).Set("/guarded", Clobber, nil)))
 				assert.T(t, errors.Is(err, ErrRevMismatch), err)
 				return err

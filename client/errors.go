@@ -37,6 +37,8 @@ var (
 	ErrFull     = otherRefusal(proto.ReasonNodeFull, proto.DetailNodeFull) // too many clients or watches
 	// a quota is used up, which the detail names: make space first
 	ErrQuota = otherRefusal(proto.ReasonOverQuota, proto.DetailOverQuota)
+	// the request needs release 1.12.0, and no node that answers has it: upgrade the nodes first
+	ErrOldNodes = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonOldNodes}
 
 	// The state of the tree does not allow the request: read again.
 	ErrRevMismatch = &Error{Code: proto.Response_REV_MISMATCH} // the file has changed, or a check failed
@@ -44,6 +46,8 @@ var (
 	ErrNoEnt       = &Error{Code: proto.Response_NOENT}        // there is no such file
 	ErrNotDir      = &Error{Code: proto.Response_NOTDIR}       // a file is where a directory has to be
 	ErrIsDir       = &Error{Code: proto.Response_ISDIR}        // a directory is where a file has to be
+	// the write would take a lock from a program that may still run: see Holder
+	ErrLockHeld = &Error{Code: proto.Response_OTHER, Reason: proto.ReasonLockHeld}
 
 	// The request is wrong, or not allowed.
 	ErrPermission = otherRefusal(proto.ReasonDenied, proto.DetailDenied) // the secret is missing or insufficient
@@ -77,7 +81,7 @@ var errRecovered = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRecovered, Detail: proto.DetailRecovered,
 }
 
-// ErrRightsChanged ends a watch of [Client.WatchSameRights] whose user's read permissions have changed.
+// ErrRightsChanged ends a watch when its user may read other files among those that it watches than before.
 // Every node would refuse to continue the watch. The error also matches [ErrTooLate].
 var ErrRightsChanged = &Error{
 	Code: proto.Response_TOO_LATE, Reason: proto.ReasonRightsChanged, Detail: proto.DetailRightsChanged,
@@ -192,8 +196,8 @@ func init() {
 		New: newError, Find: findRefusal,
 
 		BadPath: ErrBadPath, Full: ErrFull, NoJournals: ErrNoJournals, NoQuorum: ErrNoQuorum, NotDurable: ErrNotDurable,
-		Other: ErrOther, OutcomeUnknown: ErrOutcomeUnknown, Permission: ErrPermission, Readonly: ErrReadonly,
-		Recovered: errRecovered, RevMismatch: ErrRevMismatch, RightsChanged: ErrRightsChanged,
+		OldNodes: ErrOldNodes, Other: ErrOther, OutcomeUnknown: ErrOutcomeUnknown, Permission: ErrPermission,
+		Readonly: ErrReadonly, Recovered: errRecovered, RevMismatch: ErrRevMismatch, RightsChanged: ErrRightsChanged,
 		StaleStamp: errStaleStamp, TooLate: ErrTooLate, ValueTooLarge: ErrValueTooLarge,
 	})
 }

@@ -405,7 +405,8 @@ func ExampleElection_Run() {
 			if terms++; terms == 2 {
 				return failed // ends Run
 			}
-			check(c.Del(ctx, l.Path(), client.Clobber)) // an administrator ends the leadership
+			// An administrator ends the leadership, and does not wait for the leader to stop.
+			check(c.Del(client.WithHolder(ctx, client.HolderStopped), l.Path(), client.Clobber))
 			<-ctx.Done()
 			fmt.Println("lost:", errors.Is(context.Cause(ctx), client.ErrLockLost))
 			return ctx.Err()

@@ -153,6 +153,7 @@ func TestEachPublicCallHasFailoverCase(t *testing.T) {
 	covered := []string{
 		"Dial", "DialEnv", "DialFile", "Config.DialEnv", // they only choose the arguments of Config.Dial
 		"HealthCheck.Changes", "Session.AwaitChange", "WithReason", "ReasonDropped", // they ask no node
+		"WithHolder", "LockWait", // nor do these
 	}
 	for name := range failoverCalls() {
 		call, _, _ := strings.Cut(name, ",")

@@ -26,6 +26,7 @@ type fakeMember struct {
 	id     string                                   // its address, too
 	refuse bool                                     // refuse connections
 	mute   bool                                     // it reads, and answers nothing
+	isOld  bool                                     // it runs release 1.11.0
 	sick   bool                                     // it marks its answers
 	answer func(q *proto.Request) []*proto.Response // nil: answers as a healthy, empty node
 	got    map[proto.Request_Verb]int
@@ -114,6 +115,9 @@ func (a *fakeMember) answers(q *proto.Request) []*proto.Response {
 	if a.mute {
 		return nil
 	}
+	if q.GetVerb() == proto.Request_FOLLOW {
+		return a.answersToFollow(q)
+	}
 	if a.answer != nil {
 		if rs := a.answer(q); rs != nil {
 			return rs
@@ -127,9 +131,34 @@ func (a *fakeMember) answers(q *proto.Request) []*proto.Response {
 
 	r := answerTo(q, 3)
 	if q.GetVerb() == proto.Request_SELF {
-		r.Value = []byte(a.id)
+		if r.Value = []byte(a.id); !a.isOld {
+			r.Len = new(int32(proto.APILevel))
+		}
 	}
 	return []*proto.Response{r}
+}
+
+// answersToFollow answers a FOLLOW as the node answers a WAIT, or a REV and a WATCH.
+func (a *fakeMember) answersToFollow(q *proto.Request) []*proto.Response {
+	as := func(verb proto.Request_Verb, rev *int64) []*proto.Response {
+		return a.answers(&proto.Request{Tag: q.Tag, Verb: &verb, Path: q.Path, Rev: rev, Until: q.Until})
+	}
+	if q.GetLimit() == 1 {
+		return as(proto.Request_WAIT, q.Rev)
+	}
+	start := answerTo(q, int32(proto.Response_VALID))
+	if start.Rev = new(q.GetRev() - 1); q.GetRev() == 0 {
+		now := as(proto.Request_REV, nil)
+		if len(now) == 0 || now[0].ErrCode != nil {
+			return now
+		}
+		start.Rev = new(now[0].GetRev())
+	}
+	changes := as(proto.Request_WATCH, new(start.GetRev()+1))
+	if len(changes) > 0 && changes[0].ErrCode != nil {
+		return changes
+	}
+	return append([]*proto.Response{start}, changes...)
 }
 
 // refuseVerb has a node refuse a verb, but for requests of its own copy.

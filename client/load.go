@@ -131,9 +131,9 @@ func Decode[T any](def T, validate func(T) error) MirrorCheck[T] {
 		if m == nil {
 			return def, errors.New("decode: the view is not from a mirror")
 		}
-		dir, isTree := strings.CutSuffix(m.filesGlob(), "/**")
-		if !isTree || hasWildcard(dir) {
-			return def, fmt.Errorf(`decode: the glob must be a directory with "/**" added, not %q`, m.glob)
+		dir := strings.TrimSuffix(m.glob, "/**")
+		if hasWildcard(dir) {
+			return def, fmt.Errorf(`decode: the glob must be a directory, or one with "/**" added, not %q`, m.glob)
 		}
 		if _, err := loadGlob[T](dir); err != nil {
 			return def, err

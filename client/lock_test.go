@@ -105,7 +105,7 @@ func TestLockGivenUp(t *testing.T) {
 		assert.Equal(t, nil, err)
 		rev, err := c.Commit(shortContext(t), l.Check(new(Txn).Set("/guarded", Missing, nil)))
 		assert.Equal(t, nil, err)
-		assert.Equal(t, nil, c.Del(shortContext(t), l.Path(), Clobber)) // as if an administrator broke the lock
+		assert.Equal(t, nil, c.Del(atOnce(t), l.Path(), Clobber)) // as if an administrator broke the lock
 		waitForEnd(t, "the lock", l.Done())
 		assert.T(t, errors.Is(l.Err(), ErrLockLost), l.Err())
 		_, err = c.Commit(shortContext(t), l.Check(new(Txn).Set("/guarded", rev, nil)))
@@ -182,7 +182,7 @@ func TestPlaceOfDeletedSession(t *testing.T) {
 		s := newSession(t, c)
 		p, err := s.tryEnqueue(shortContext(t), "/l", nil)
 		assert.Equal(t, nil, err)
-		assert.Equal(t, nil, c.Del(shortContext(t), p.file.Path, Clobber))
+		assert.Equal(t, nil, c.Del(atOnce(t), p.file.Path, Clobber))
 		_, err = p.readSavedPosition(shortContext(t))
 		assert.T(t, errors.Is(err, ErrLockLost), err)
 		assert.Equal(t, nil, c.Del(shortContext(t), s.filePath(), Clobber))

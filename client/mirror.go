@@ -26,7 +26,6 @@ type Mirror struct {
 	client *Client
 	keeper *copyKeeper // maintains the saved copy; nil if there is none
 	glob   string
-	isDir  atomic.Bool // glob is the path of a directory; this stays set while the directory is empty
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
 
@@ -38,7 +37,7 @@ type Mirror struct {
 
 	// These fields serve the warnings in mistakes.go.
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
-	pattern        store.Glob  // the compiled glob
+	pattern        store.Glob  // matches the mirror's files
 	isMissReported atomic.Bool
 
 	checkMu sync.Mutex       // held from the check of a view until it is shown; locked before mu
@@ -57,8 +56,8 @@ type Mirror struct {
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
 // node has accepted to report their changes. If all nodes that it asks have too many watches, the
-// error is [ErrFull]. The path of a directory stands for all files below it. A path at which there is
-// nothing yet stands for a file, so write "/dir/**" if the directory may be empty.
+// error is [ErrFull]. A path without wildcards stands for itself and all files below it, whether or
+// not they exist yet.
 //
 // ctx limits only this call. The mirror lasts until it or its client is closed, and then keeps its last
 // files. It retries after every error, and [Mirror.Problem] says what is wrong meanwhile. In an outage, and
@@ -82,7 +81,11 @@ func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 func (c *Client) startWatchedMirror(ctx context.Context, glob string, check MirrorCheck[any]) (*Mirror, error) {
 	m, life := c.emptyMirror(context.WithoutCancel(ctx), glob)
 	m.heals, m.check, m.mistakes = true, check, c.cfg.mistakes
-	m.pattern, _ = store.CompileGlob(glob) // a node refuses an invalid glob
+	if pattern, err := store.CompileGlob(glob); err == nil { // a node refuses an invalid glob
+		if m.pattern = pattern; c.meansBelow(glob) {
+			m.pattern = pattern.AndBelow()
+		}
+	}
 	detach := context.AfterFunc(c.conns.Life(), m.stop)
 	context.AfterFunc(life, func() { detach() })
 
@@ -124,10 +127,10 @@ func (m *Mirror) startError(ctx context.Context, err error) error {
 	return m.wrapError(ctx.Err())
 }
 
-// newMirror returns a mirror for the package itself, which ends with ctx and at the first error that a new
-// read does not solve. So the caller must check the mirror's error. It does not wait until a node has
-// accepted the watch, which saves a request. The first read is repeated while the function again returns
-// true for its error.
+// newMirror returns a mirror for the package itself, in which a path without wildcards is only one file. It
+// ends with ctx and at the first error that a new read does not solve. So the caller must check the mirror's error.
+// It does not wait until a node has accepted the watch, which saves a request. The first read is repeated while
+// the function again returns true for its error.
 func (c *Client) newMirror(ctx context.Context, glob string, again func(error) bool) (*Mirror, error) {
 	m, ctx := c.emptyMirror(ctx, glob)
 	err := m.start(ctx, func(ctx context.Context) (*View, *Watch, error) {
@@ -164,33 +167,9 @@ func (c *Client) emptyMirror(ctx context.Context, glob string) (*Mirror, context
 	return &Mirror{client: c, glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
 }
 
-// filesGlob returns the glob that matches the mirror's files.
-func (m *Mirror) filesGlob() string {
-	if m.isDir.Load() {
-		return globBelow(m.glob)
-	}
-	return m.glob
-}
-
-// readView is Client.readAll for the mirror's files. It notices if the glob is a directory.
+// readView is Client.readAll for the mirror's files.
 func (m *Mirror) readView(ctx context.Context, round int, again func(error) bool) (*View, error) {
-	for {
-		glob := m.filesGlob()
-		view, err := m.client.readAll(ctx, selection{glob: glob, root: m.keeper != nil}, round, again)
-		if err != nil || view.Len() > 0 || view.rev == 0 {
-			return view, err
-		}
-		switch isDir, err := m.client.isDirectory(ctx, glob, view.readOption()); {
-		case again(err):
-			round++
-		case err != nil:
-			return nil, err
-		case !isDir:
-			return view, nil
-		default:
-			m.isDir.Store(true)
-		}
-	}
+	return m.client.readAll(ctx, selection{glob: m.glob, below: m.heals, root: m.keeper != nil}, round, again)
 }
 
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
@@ -265,6 +244,8 @@ func (m *Mirror) latestFailure() error {
 		return m.client.conns.LatestFailure()
 	case behind != nil:
 		return behind
+	case cn.IsOld() && m.watchCursor(0).NeedsNewNode():
+		return cn.OldNodeError()
 	}
 	return cn.QuorumError()
 }
@@ -401,7 +382,8 @@ func isTransient(err error) bool { return conn.IsAny(err, ErrTooLate, ErrNoQuoru
 
 // selection says which files to read.
 type selection struct {
-	glob string
+	glob  string
+	below bool // a path without wildcards also stands for all files below it
 
 	// place, if not nil, selects only part of a lock's queue: the file with this revision and the file
 	// before it, or only the first file if it is 0. For a semaphore, it selects as many earlier files as
@@ -464,6 +446,9 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 	cur := &listCursor{
 		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
 		place: files.place, onDisk: files.onDisk,
+	}
+	if files.below {
+		cur.verb = c.listVerb(files.glob)
 	}
 
 	for r, err := range c.conns.Replies(ctx, from, cur) {

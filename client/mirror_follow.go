@@ -150,9 +150,15 @@ func (m *Mirror) hideFiles(empty *View, denial error) {
 // watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
 // no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
-	return m.client.newWatch(ctx, v.cluster, &conn.WatchCursor{
-		Glob: m.filesGlob(), From: v.rev + 1, Shown: v.rev, NoMove: true, SameRights: true, Progress: m.keeper != nil,
-	})
+	return m.client.newWatch(ctx, v.cluster, m.watchCursor(v.rev))
+}
+
+// watchCursor returns the cursor for the mirror's changes after a revision.
+func (m *Mirror) watchCursor(rev int64) *conn.WatchCursor {
+	return &conn.WatchCursor{
+		Glob: m.glob, Below: m.heals && m.client.meansBelow(m.glob),
+		From: rev + 1, Shown: rev, NoMove: true, Progress: m.keeper != nil,
+	}
 }
 
 // acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.

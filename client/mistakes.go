@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -136,23 +137,23 @@ func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) erro
 }
 
 // fullPath returns the path that a name without a leading slash has in the directory of the mirror's glob.
-// m may be nil.
-func (m *Mirror) fullPath(name string) string {
-	switch {
-	case m == nil || !m.heals || strings.HasPrefix(name, "/"):
+func (v *View) fullPath(name string) string {
+	m := v.mirror
+	if m == nil || !m.heals || strings.HasPrefix(name, "/") {
 		return name
-	case m.isDir.Load():
-		return strings.TrimSuffix(m.glob, "/") + "/" + name
 	}
-	return strings.TrimSuffix(m.pattern.Dir(), "/") + "/" + name
+	dir := m.glob
+	if !m.client.meansBelow(dir) {
+		dir = m.pattern.Dir()
+	} else if _, isFile := v.find(dir); isFile {
+		dir = path.Dir(dir)
+	}
+	return strings.TrimSuffix(dir, "/") + "/" + name
 }
 
 // checkCovered warns if the program looks for a path that the mirror can never have.
 func (m *Mirror) checkCovered(path string) {
 	if m == nil || m.mistakes == nil || m.pattern.Match(path) && !hasWildcard(path) {
-		return
-	}
-	if m.isDir.Load() && strings.HasPrefix(path, strings.TrimSuffix(m.glob, "/")+"/") && !hasWildcard(path) {
 		return
 	}
 	if !m.isMissReported.Swap(true) {

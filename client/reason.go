@@ -48,7 +48,7 @@ type reason struct {
 // reasonIn returns the reason that a context has for the request, or nil.
 func reasonIn(ctx context.Context, q *conn.Request) *reason {
 	switch q.Verb {
-	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
+	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN, proto.Request_COMMIT:
 		if why, _ := ctx.Value(reasonKey{}).(*reason); why != nil && len(why.text) > 0 && takesReason(q) {
 			return why
 		}
@@ -59,7 +59,7 @@ func reasonIn(ctx context.Context, q *conn.Request) *reason {
 // takesReason reports whether a write can change a file for which the cluster keeps the text from
 // WithReason.
 func takesReason(q *conn.Request) bool {
-	if q.Verb != proto.Request_TXN {
+	if q.Verb != proto.Request_TXN && q.Verb != proto.Request_COMMIT {
 		return origin.TakesReason(q.Path)
 	}
 	return slices.ContainsFunc(q.Msg.Steps, func(st *proto.Step) bool {

@@ -58,7 +58,9 @@ type SavedCopy struct {
 // A copy that cannot be written does not end the mirror: see [Mirror.SaveErr]. Config.Log receives
 // a record for each of these events. doc/proto.md describes the file.
 func (c *Client) WithCopy(saved SavedCopy) *Client {
-	return &Client{shared: c.shared, durable: c.durable, saved: &saved}
+	saving := *c
+	saving.saved = &saved
+	return &saving
 }
 
 // SavedMirror is [Client.Mirror] after [Client.WithCopy], with a client of its own that the mirror's Close
@@ -263,9 +265,6 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		files = append(files, File{Path: f.Path, Value: f.Value, Rev: f.Rev})
 	}
 	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
-	if len(files) > 0 && !hasWildcard(k.mirror.glob) && files[0].Path != k.mirror.glob {
-		k.mirror.isDir.Store(true)
-	}
 	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(conn.Cluster), saved: content.Time}
 	rejected := k.mirror.checkView(ctx, view) // the copy may be from a program with another check
 	if rejected != nil {
@@ -327,7 +326,7 @@ func (k *copyKeeper) becomeLive(ctx context.Context) (*Watch, error) {
 		}
 
 		m.handleDenial(ctx, err, login)
-		isOutage := !errors.Is(err, ErrPermission) && (isTransient(err) || conn.IsAny(err, ErrUnreachable, ErrFull, ErrLost))
+		isOutage := !errors.Is(err, ErrPermission) && (isTransient(err) || conn.IsAny(err, ErrUnreachable, ErrFull, ErrLost, ErrOldNodes))
 		switch {
 		case m.isFinal(ctx, err), !isOutage && k.failStart(err):
 			return nil, err

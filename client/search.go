@@ -74,7 +74,10 @@ type openSearch struct {
 
 // beginSearch sends the request of a search. If heldOn is not nil, the caller flushes that connection.
 func (c *Client) beginSearch(ctx context.Context, s Search, opts []ReadOption, heldOn *conn.Conn) *openSearch {
-	o := &openSearch{asked: s, cursor: searchCursor{search: s, opts: opts}}
+	o := &openSearch{asked: s, cursor: searchCursor{verb: c.listVerb(s.Glob), search: s, opts: opts}}
+	if s.SomeReadable || s.AllReadable || s.NoFiles && !s.Count {
+		o.cursor.verb = proto.Request_WALK // a question about permissions means the path itself
+	}
 	o.stream, o.err = c.conns.NewHeldStream(ctx, c.conns.Cluster(), &o.cursor, heldOn)
 	return o
 }
@@ -90,17 +93,6 @@ func (c *Client) finishSearch(ctx context.Context, o *openSearch) (Page, error) 
 		}
 		if err != nil {
 			return Page{}, conn.CallError(proto.Request_WALK, s.Glob, err)
-		}
-		// A search that asks about permissions means the path itself.
-		isEmpty := len(p.Files) == 0 && p.Count == 0 && (s.Count || !s.NoFiles)
-		if isEmpty && !s.SomeReadable && !s.AllReadable {
-			if isDir, err := c.isDirectory(ctx, s.Glob, opts...); err != nil {
-				return Page{}, conn.CallError(proto.Request_WALK, s.Glob, err)
-			} else if isDir {
-				s.Glob = globBelow(s.Glob)
-				o = c.beginSearch(ctx, s, opts, nil)
-				continue
-			}
 		}
 		return p, nil
 	}
@@ -124,6 +116,7 @@ const mostReserved = 1 << 20
 
 // searchCursor is the position of a search: the last path.
 type searchCursor struct {
+	verb   proto.Request_Verb
 	search Search
 	opts   []ReadOption
 	page   Page // the result
@@ -132,7 +125,7 @@ type searchCursor struct {
 }
 
 func (c *searchCursor) FillRequest(q *conn.Request) {
-	q.SetVerb(proto.Request_WALK)
+	q.SetVerb(c.verb)
 	q.SetPath(c.search.Glob)
 	setRead(q, c.opts)
 	if c.begun {

@@ -217,7 +217,7 @@ func (s *Session) awaitCleared(ctx context.Context) {
 	for round := 0; retry.Sleep(ctx, retry.Backoff(round, retry.MaxPause)); round++ {
 		_, rev, err := s.client.Get(ctx, note)
 		if err == nil && rev != Missing {
-			_, err = s.client.waitForEvent(ctx, note, rev+1)
+			_, err = s.client.do(ctx, s.client.callAt(proto.Request_WAIT, note, rev+1, nil))
 		}
 		if !isTransient(err) {
 			return
@@ -249,7 +249,7 @@ func (s *Session) startBackground(f func()) {
 	}
 }
 
-// deleteSurely deletes a file that is not created again. It repeats that until the outcome is
+// deleteSurely deletes a session's own file, or its entry in a queue. It repeats that until the outcome is
 // known, and on disk if the cluster has journals. So no outage brings the file back, whichever
 // attempt has deleted it.
 func (c *Client) deleteSurely(ctx context.Context, path string) error {
@@ -259,8 +259,9 @@ func (c *Client) deleteSurely(ctx context.Context, path string) error {
 }
 
 // writeDurablyIfPossible sends the write that newWrite makes with its argument. The write is durable unless
-// the cluster has no journals. It can happen twice, so it must be idempotent.
+// the cluster has no journals. It can happen twice, so it must be idempotent. It is a session's own write.
 func (c *Client) writeDurablyIfPossible(ctx context.Context, newWrite func(*Client) *conn.Call) error {
+	ctx = WithHolder(ctx, holderSelf)
 	durable := newWrite(c.Durable())
 	durable.FallsBack = true
 	_, err := c.do(ctx, durable)

@@ -108,7 +108,7 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 		s.noteAttempt(begun, lease, leaseRev)
 		cl := conn.NewCall(proto.Request_TXN)
 		cl.Msg.Steps = s.checkinSteps(s.filePath(), Clobber, lease, leaseRev)
-		cl.Idempotent = true
+		cl.Msg.Holder, cl.Idempotent = &selfHolds, true
 		var r conn.Reply
 		if d := s.currentDelay(); d.Duration > 0 && d.leaseRev != leaseRev {
 			r.Err = s.storeDelay(ctx, lease, leaseRev)
@@ -142,7 +142,8 @@ func (s *Session) create(ctx context.Context) (err error) {
 	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.conns.Ask); err != nil {
 		return err
 	}
-	_, err = s.client.Commit(ctx, &Txn{steps: s.checkinSteps(ctl.Ended+"/"+s.name, Missing, s.lease, s.leaseRev)})
+	steps := s.checkinSteps(ctl.Ended+"/"+s.name, Missing, s.lease, s.leaseRev)
+	_, err = s.client.Commit(WithHolder(ctx, holderSelf), &Txn{steps: steps})
 	return err
 }
 

@@ -165,10 +165,15 @@ func (d *uncertainWrite) neverApplies(refused error) bool {
 	return ok && i < len(d.steps) && d.steps[i].GetKind() == proto.Step_CHECK && d.steps[i].GetRev() > Missing
 }
 
-// isGuarded reports whether the write cannot be applied once its file, which existed at d.rev, is deleted.
+// isGuarded reports whether the write certainly cannot be applied once its file, which existed at d.rev, is
+// deleted. In a large transaction, the node may have no room to check that atomically: see doc/guarantees.md.
 func (d *uncertainWrite) isGuarded() bool {
-	guarded := stepsToGuard(d.steps)
-	return roomForGuards(d.steps, guarded) == len(guarded)
+	const maxSteps, maxPathBytes = MostSteps / 4, 3840 // far below the node's limits
+	size := 0
+	for _, st := range d.steps {
+		size += len(st.GetPath())
+	}
+	return len(d.steps) <= maxSteps && size <= maxPathBytes
 }
 
 // findInHistory searches the file's changes after d.rev for the write's value, and returns the revision

@@ -127,7 +127,7 @@ func TestSettleAsksAgain(t *testing.T) {
 	}()
 
 	for i := range 3 {
-		q := p.expect(proto.Request_TXN)
+		q := p.expect(proto.Request_COMMIT)
 		assert.Equal(t, int64(7), q.Steps[0].GetRev())
 		if i < 2 {
 			p.send(refusalOf(q, proto.Response_OTHER, "outcome unknown"))
@@ -145,7 +145,7 @@ func TestSettleEnds(t *testing.T) {
 	c, p := pipeClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		p.expect(proto.Request_TXN)
+		p.expect(proto.Request_COMMIT)
 		cancel()
 		p.recv()
 	}()

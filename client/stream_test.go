@@ -313,15 +313,12 @@ func TestWatchEndsWithContext(t *testing.T) {
 	assert.Equal(t, q.GetTag(), p.expect(proto.Request_CANCEL).GetOtherTag())
 }
 
-// A watch from now starts after all acknowledged writes, even if its node lags behind.
+// The start of a watch from now is one request, whose first answer is no event.
 func TestWatchFromNow(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
-		r := answerTo(p.expect(proto.Request_REV), 3)
-		r.Rev = ptr[int64](41)
-		p.send(r)
-		q := p.expect(proto.Request_WATCH)
-		p.send(eventFor(q, 5, "/a", "", q.GetRev()), refusalOf(q, proto.Response_TOO_LATE, ""))
+		q := p.expect(proto.Request_FOLLOW)
+		p.send(eventFor(q, 1, "", "", 41), eventFor(q, 5, "/a", "", 42), refusalOf(q, proto.Response_TOO_LATE, ""))
 	}()
 
 	w, err := c.Watch(shortContext(t), "/a*", 0)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/meta/origin"
@@ -77,7 +78,7 @@ func (t *Txn) DelWithNote(path string, rev int64, note []byte) *Txn {
 
 // Tag sets the tag of the transaction: up to 20 bytes that are kept with each of its changes, also
 // with the deletions of a range. "doozer undo" finds the writes of a command by their tag. nil is no
-// tag. Nodes drop it while /ctl/format is 0.
+// tag.
 func (t *Txn) Tag(tag []byte) *Txn {
 	t.tag = tag
 	return t
@@ -126,6 +127,63 @@ func (c *Client) commitCall(ctx context.Context, t *Txn, counts bool) (conn.Repl
 		err = conn.ExplainBadPath(fmt.Errorf("%w (%s)", err, path), path, false)
 	}
 	return r, err
+}
+
+// needsCommit reports whether a write needs the verb COMMIT. The other verbs do not notice a deletion. And a
+// node of release 1.11.0, which lacks COMMIT, would not give a lock's holder time to stop.
+func needsCommit(ctx context.Context, kind proto.Step_Kind, path string, rev int64) bool {
+	return conn.ComparesAndSets(kind, rev) || mayTakeLock(kind, path, rev) && holderRuns(ctx)
+}
+
+// commitSteps commits t. With counts, the reply has the number of deleted files.
+func (c *Client) commitSteps(ctx context.Context, t *Txn, counts bool) (conn.Reply, error) {
+	verb := proto.Request_TXN
+	if slices.ContainsFunc(t.steps, func(st *proto.Step) bool {
+		return needsCommit(ctx, st.GetKind(), st.GetPath(), st.GetRev())
+	}) {
+		verb = proto.Request_COMMIT
+	}
+	send := func(needsNewNode bool) (conn.Reply, error) {
+		cl := c.pooledCall(verb)
+		cl.Msg.Steps, cl.Msg.CommandTag, cl.NeedsNewNode = t.steps, t.tag, needsNewNode
+		if counts {
+			cl.Msg.Full = &isTrue
+		}
+		return c.do(ctx, cl)
+	}
+	if verb == proto.Request_TXN {
+		return send(false)
+	}
+
+	r, err := send(c.takesLockAtOldNode(ctx, t.steps))
+	if i, ok := failedGuard(t.steps, err); ok {
+		if err = c.explainGuard(ctx, t.steps[i], i, err); err == nil {
+			return send(true)
+		}
+	}
+	return r, err
+}
+
+// commitAs commits a transaction that stands for one request with that verb and path. Its errors read
+// like those of the request. failed is the step that was refused, or -1.
+func (c *Client) commitAs(
+	ctx context.Context, verb proto.Request_Verb, path string, t *Txn,
+) (rev int64, failed int, err error) {
+	r, err := c.commitSteps(ctx, t, false)
+	if err == nil {
+		if verb == proto.Request_SET { // as conn.Manager.Ask does for a SET
+			c.conns.Cluster().NoteFile(path, r.Rev)
+		}
+		return r.Rev, -1, nil
+	}
+	failed, ok := FailedStep(err)
+	if !ok || conn.IsUnknown(err) {
+		return 0, -1, conn.CallError(verb, path, errors.Unwrap(err))
+	}
+	refused, _ := errors.AsType[*Error](err)
+	plain := *refused
+	_, plain.Detail = proto.CutStep(refused.Detail)
+	return 0, failed, conn.CallError(verb, path, &plain)
 }
 
 // FailedStep returns the index of the step that made a transaction fail, counted from 0. The text

@@ -25,20 +25,22 @@ func (c *Client) pooledCall(verb proto.Request_Verb) *conn.Call {
 	return cl
 }
 
-// do makes a call, with the reason that ctx has for a write. The caller must not use cl afterwards.
+// do makes a call, with the reason and the holder that ctx has for a write. The caller must not use cl afterwards.
 func (c *Client) do(ctx context.Context, cl *conn.Call) (conn.Reply, error) {
-	why := reasonIn(ctx, &cl.Request)
-	if why == nil {
-		return c.conns.Do(ctx, cl)
-	}
-	if why.err != nil {
-		return conn.Reply{}, conn.CallError(cl.Verb, cl.Path, why.err)
+	why, holder := reasonIn(ctx, &cl.Request), addHolder(ctx, &cl.Request)
+	if why != nil {
+		if why.err != nil {
+			return conn.Reply{}, conn.CallError(cl.ShownVerb(), cl.Path, why.err)
+		}
+		cl.Msg.Reason = why.text
 	}
 
-	cl.Msg.Reason = why.text
 	r, err := c.conns.Do(ctx, cl)
-	if err == nil && !r.Has(proto.Response_REASON_KEPT) {
+	if err == nil && why != nil && !r.Has(proto.Response_REASON_KEPT) {
 		why.isDropped.Store(true)
+	}
+	if holder != nil {
+		holder.noteWait(&r)
 	}
 	return r, err
 }
@@ -133,7 +135,7 @@ func (c *Client) Entry(ctx context.Context, dir string, i int, opts ...ReadOptio
 // from Get, or one of the whole tree. The latter also lets Set create a file that has been missing since
 // then, as long as rev is in the node's history.
 func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) (newRev int64, err error) {
-	if needsGuard(rev) {
+	if needsCommit(ctx, proto.Step_SET, path, rev) {
 		newRev, _, err = c.commitAs(ctx, proto.Request_SET, path, new(Txn).Set(path, rev, value))
 		return newRev, err
 	}
@@ -143,8 +145,9 @@ func (c *Client) Set(ctx context.Context, path string, rev int64, value []byte) 
 
 // Del deletes a file under the same condition as Set. So if several programs delete a file with the
 // revision that they have read, one of them succeeds. With [Clobber], a missing file is no error.
+// For the file of a session, or of a lock, see [Holder].
 func (c *Client) Del(ctx context.Context, path string, rev int64) (err error) {
-	if needsGuard(rev) {
+	if needsCommit(ctx, proto.Step_DEL, path, rev) {
 		_, _, err = c.commitAs(ctx, proto.Request_DEL, path, new(Txn).Del(path, rev))
 		return err
 	}
@@ -174,18 +177,16 @@ func (c *Client) Self(ctx context.Context) (id string, err error) {
 
 // Wait returns the first change, at revision rev or later, to a file that matches glob. Past
 // changes count. If the nodes no longer have the history since rev, the error is [ErrTooLate]. A
-// rev below 1 counts as 1. The path of a directory is as for [Client.Watch].
+// rev below 1 counts as 1. A path without wildcards stands for itself and all files below it.
 func (c *Client) Wait(ctx context.Context, glob string, rev int64) (Event, error) {
-	watched, err := c.watchedGlob(ctx, glob, max(rev, 1))
-	if err != nil {
-		return Event{}, conn.CallError(proto.Request_WAIT, glob, err)
+	cl := c.callAt(proto.Request_WAIT, glob, rev, nil)
+	if c.meansBelow(glob) {
+		cl.SetVerb(proto.Request_FOLLOW)
+		cl.SetPath(glob)
+		cl.SetRev(max(rev, 1))
+		cl.Limit, cl.Msg.Limit = 1, &cl.Limit
 	}
-	return c.waitForEvent(ctx, watched, rev)
-}
-
-// waitForEvent is Wait for a glob that the package has built itself.
-func (c *Client) waitForEvent(ctx context.Context, glob string, rev int64) (Event, error) {
-	r, err := c.do(ctx, c.callAt(proto.Request_WAIT, glob, rev, nil))
+	r, err := c.do(ctx, cl)
 	if err != nil {
 		return Event{}, err
 	}
@@ -220,7 +221,7 @@ func (c *Client) SetEphemeral(
 	value []byte,
 	session string,
 ) (newRev int64, err error) {
-	if !needsGuard(rev) || strings.Contains(session, "/") { // a node refuses such a name
+	if !needsCommit(ctx, proto.Step_SET, path, rev) || strings.Contains(session, "/") { // a node refuses such a name
 		cl := c.callAt(proto.Request_ESET, path, rev, value)
 		cl.Msg.Session = &session
 		r, err := c.do(ctx, cl)

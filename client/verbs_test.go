@@ -103,9 +103,8 @@ var verbTests = []struct {
 	}, {
 		"del",
 		func(ctx context.Context, c *Client) []any { return []any{c.Del(ctx, "/a", 8)} },
-		&proto.Request{Verb: proto.Request_TXN.Enum(), Steps: []*proto.Step{
+		&proto.Request{Verb: proto.Request_COMMIT.Enum(), Steps: []*proto.Step{
 			{Kind: proto.Step_DEL.Enum(), Path: ptr("/a"), Rev: ptr[int64](8)},
-			{Kind: proto.Step_CHECK.Enum(), Path: ptr("/a"), Rev: ptr[int64](-1)},
 		}},
 		&proto.Response{Flags: ptr[int32](3)},
 		[]any{nil},

@@ -70,7 +70,7 @@ func (v *View) Len() int { return v.files.n }
 // Get returns a file. ok is false if there is no such file. A path without a leading slash is relative to
 // the directory of the mirror's glob: "pay" is /flags/pay in a mirror of /flags/**.
 func (v *View) Get(path string) (File, bool) {
-	path = v.mirror.fullPath(path)
+	path = v.fullPath(path)
 	f, ok := v.find(path)
 	if !ok {
 		v.mirror.checkCovered(path)

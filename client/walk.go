@@ -41,8 +41,8 @@ func newFile(r *conn.Reply) File {
 }
 
 // Walk returns the files that match glob, depth first and in byte order of the names. All of them
-// are from one revision: the one of [At], or the latest. The iterator ends after the first error. The path
-// of a directory stands for all files below it.
+// are from one revision: the one of [At], or the latest. The iterator ends after the first error. A path
+// without wildcards stands for itself and all files below it.
 //
 // The loop may be slow. If it is slower than the node, the walk continues on a connection of its
 // own, and the node keeps the revision for it until the walk ends.
@@ -52,7 +52,7 @@ func newFile(r *conn.Reply) File {
 // the next node has less history. Start again then.
 func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
-		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob}, opts) {
+		for r, err := range c.listEntries(ctx, listCursor{verb: c.listVerb(glob), path: glob}, opts) {
 			if !yield(newFile(&r), err) {
 				return
 			}
@@ -69,7 +69,7 @@ type FileInfo struct {
 // WalkInfo is [Client.Walk] without the values, which the node then need not send.
 func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
 	return func(yield func(FileInfo, error) bool) {
-		for r, err := range c.listEntries(ctx, listCursor{verb: proto.Request_WALK, path: glob, noValues: true}, opts) {
+		for r, err := range c.listEntries(ctx, listCursor{verb: c.listVerb(glob), path: glob, noValues: true}, opts) {
 			if !yield(FileInfo{newFile(&r), int(r.Len)}, err) {
 				return
 			}
@@ -90,7 +90,7 @@ func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) ite
 	}
 }
 
-// listEntries returns the answers to a WALK or GETDIR. If the caller gave no revision, it chooses
+// listEntries returns the answers to a WALK, LIST or GETDIR. If the caller gave no revision, it chooses
 // one, and chooses again if the node does not have it.
 func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[conn.Reply, error] {
 	return func(yield func(conn.Reply, error) bool) {
@@ -101,7 +101,7 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 			if err == nil {
 				cur := new(start)
 				cur.opts, cur.fixed = pinned, fixed
-				for r, failure := range c.listReplies(ctx, from, cur) {
+				for r, failure := range c.conns.Replies(ctx, from, cur) {
 					if err = failure; err != nil {
 						break
 					}
@@ -121,28 +121,6 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 				c.checkGlob(ctx, start.path, pinned...)
 			}
 			return
-		}
-	}
-}
-
-// listReplies is replies for a listing. If a walk finds no file at the path of a directory, it continues
-// with the files below it.
-func (c *Client) listReplies(ctx context.Context, from *conn.Cluster, cur *listCursor) iter.Seq2[conn.Reply, error] {
-	return func(yield func(conn.Reply, error) bool) {
-		below, isEmpty := *cur, true
-		for r, err := range c.conns.Replies(ctx, from, cur) {
-			if isEmpty = false; !yield(r, err) {
-				return
-			}
-		}
-		if !isEmpty || below.verb != proto.Request_WALK {
-			return
-		}
-		if isDir, err := c.isDirectory(ctx, below.path, below.opts...); err != nil {
-			yield(conn.Reply{}, err)
-		} else if isDir {
-			below.path = globBelow(below.path)
-			c.conns.Replies(ctx, from, &below)(yield)
 		}
 	}
 }

@@ -81,8 +81,7 @@ type Watch struct {
 // called on it or on the client. Use one of the first two, because an open watch takes resources at
 // the node.
 //
-// The path of a directory stands for all files below it. A path at which there is nothing yet stands for
-// a file, so write "/dir/**" if the directory may be empty.
+// A path without wildcards stands for itself and all files below it, whether or not they exist yet.
 //
 // A watch survives lost connections. On the next node it continues after the last change that it
 // returned. If that node lags behind, the watch waits. While there are no changes, the client asks
@@ -99,6 +98,9 @@ type Watch struct {
 // with [At] that revision, and Watch from the next one (see the example). [Client.Mirror] does this
 // for you.
 //
+// A watch shows only the files that its user may read. If these change at or after rev, it ends with
+// [ErrRightsChanged], even if that change was undone. Recover in the same way.
+//
 // Errors in glob or rev are returned by the first call of Next.
 func (c *Client) Watch(ctx context.Context, glob string, rev int64) (*Watch, error) {
 	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev})
@@ -112,24 +114,17 @@ func (c *Client) WatchPrevious(ctx context.Context, glob string, rev int64) (*Wa
 	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev, ForOthers: true})
 }
 
-// WatchSameRights is [Client.Watch] for programs that keep a copy of the files, such as backups. A watch
-// does not report the files that new permissions reveal or hide. So this one ends with [ErrRightsChanged]
-// if the files that its user may read have changed since rev, even if that change was undone.
+// WatchSameRights is the same as [Client.Watch]. Every watch ends with [ErrRightsChanged].
 func (c *Client) WatchSameRights(ctx context.Context, glob string, rev int64) (*Watch, error) {
-	return c.watchFrom(ctx, conn.WatchCursor{Glob: glob, From: rev, SameRights: true})
+	return c.Watch(ctx, glob, rev)
 }
 
 // PastChanges returns the changes to the files that match glob, from revision from on, and up to
 // revision to. Its events have Previous. It ends after the first error, which is one of those of
-// [Watch.Next].
+// [Watch.Next]. It is a read of the past, so the user's present permissions apply to all changes.
 func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		watched, err := c.watchedGlob(ctx, glob, max(from, 1))
-		if err != nil {
-			yield(Event{}, conn.CallError(proto.Request_WATCH, glob, err))
-			return
-		}
-		cur := &conn.WatchCursor{Glob: watched, From: max(from, 1), Until: &to, ForOthers: true}
+		cur := &conn.WatchCursor{Glob: glob, Below: c.meansBelow(glob), From: max(from, 1), Until: &to, ForOthers: true}
 		for r, err := range c.conns.Replies(ctx, c.conns.Cluster(), cur) {
 			if err != nil {
 				yield(Event{}, conn.CallError(proto.Request_WATCH, glob, err))
@@ -142,27 +137,30 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 	}
 }
 
-// watchFrom opens a watch at the cursor, or after the present revision if the cursor has none.
-func (c *Client) watchFrom(ctx context.Context, cur conn.WatchCursor) (_ *Watch, err error) {
-	if cur.Glob, err = c.watchedGlob(ctx, cur.Glob, cur.From); err != nil {
-		return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
-	}
-	if cur.From != 0 {
-		return c.newWatch(ctx, c.conns.Cluster(), &cur)
-	}
-	for {
-		from := c.conns.Cluster()
+// watchFrom opens a program's watch at the cursor. If the cursor has no revision, it waits until a node has
+// chosen one.
+func (c *Client) watchFrom(ctx context.Context, cur conn.WatchCursor) (*Watch, error) {
+	from := c.conns.Cluster()
+	cur.Below = c.meansBelow(cur.Glob)
+	if cur.From == 0 && !cur.Below && !hasWildcard(cur.Glob) { // FOLLOW cannot watch only one file
 		now, err := c.Rev(ctx)
 		if err != nil {
 			return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
 		}
-		next := cur
-		next.From = now + 1
-		w, err := c.newWatch(ctx, from, &next)
-		if !errors.Is(err, ErrOtherCluster) {
-			return w, err
-		}
+		cur.From = now + 1
 	}
+	beginsNow := cur.From == 0
+	w, err := c.newWatch(ctx, from, &cur)
+	if err != nil || !beginsNow {
+		return w, err
+	}
+	// Next returns a refusal of the request itself, as it does for a watch with a revision.
+	err = w.stream.AwaitAccepted()
+	if err != nil && (!conn.IsAnswer(err) || conn.IsAny(err, ErrUnreachable, ErrNoQuorum, ErrReadonly, ErrOldNodes)) {
+		w.Close()
+		return nil, w.wrapError(err)
+	}
+	return w, nil
 }
 
 // newWatch opens a watch. from is the cluster that the cursor's revision is from.
@@ -178,7 +176,7 @@ func (c *Client) newWatch(ctx context.Context, from *conn.Cluster, cur *conn.Wat
 // ended. The errors are:
 //
 //   - the context's error, or [ErrClosed]
-//   - [ErrTooLate]: changes may have been missed
+//   - [ErrTooLate], which [ErrRightsChanged] matches too: changes may have been missed
 //   - [ErrLost], for a Pinned client
 //   - [ErrUnreachable], if Config.GiveUp is set, or most nodes refuse the secret
 //   - io.EOF, if the node ended the watch

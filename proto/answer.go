@@ -23,6 +23,7 @@ type Answer struct {
 	Changed  int64
 	Lifetime int64 // the file's TTL, in milliseconds
 	TimeLeft int64
+	Instance []byte // the value's fields as a server's registration, as an encoded Instance
 	Sick     bool
 	Failed   bool // the response has an ErrCode
 	ErrCode  Response_Err
@@ -80,6 +81,8 @@ func (a *Answer) Decode(frame []byte) error {
 			a.SpreadMs = int32(r.Varint())
 		case 36:
 			a.Crowded = r.Varint() != 0
+		case 37:
+			a.Instance = r.Bytes()
 		case 100:
 			a.Failed, a.ErrCode = true, Response_Err(r.Varint())
 		case 101:
@@ -93,4 +96,36 @@ func (a *Answer) Decode(frame []byte) error {
 		return fmt.Errorf("response: %w", err)
 	}
 	return nil
+}
+
+// DecodeInstance decodes Answer.Instance. A malformed message gives an unusable instance.
+func DecodeInstance(encoded []byte) *Instance {
+	in := new(Instance)
+	r := fields.Read(encoded)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			in.Address = new(string(r.Bytes()))
+		case 2:
+			in.Host = new(string(r.Bytes()))
+		case 3:
+			in.Port = new(int32(r.Varint()))
+		case 4:
+			in.Priority = new(int32(r.Varint()))
+		case 5:
+			in.Weight = new(int32(r.Varint()))
+		case 6:
+			in.Tags = append(in.Tags, string(r.Bytes()))
+		case 7:
+			in.Rank = new(int32(r.Varint()))
+		case 8:
+			in.Share = new(int32(r.Varint()))
+		case 9:
+			in.Unusable = new(string(r.Bytes()))
+		}
+	}
+	if err := r.Err(); err != nil {
+		return &Instance{Unusable: new(fmt.Sprint("the node's response is malformed: ", err))}
+	}
+	return in
 }

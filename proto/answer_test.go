@@ -33,6 +33,7 @@ func fullAnswer() *Response {
 		Recorded:  proto.Bool(true),
 		SpreadMs:  proto.Int32(300),
 		Crowded:   proto.Bool(true),
+		Instance:  &Instance{Port: proto.Int32(80)},
 	}
 }
 
@@ -60,6 +61,9 @@ func flatAnswer(m *Response) Answer {
 	if m.Previous != nil {
 		a.Previous, _ = proto.Marshal(m.Previous)
 	}
+	if m.Instance != nil {
+		a.Instance, _ = proto.Marshal(m.Instance)
+	}
 
 	if m.Path != nil {
 		a.Path = []byte(*m.Path)
@@ -81,7 +85,7 @@ func sameAnswer(a, b Answer) bool {
 	return same(a.Path, b.Path) && same(a.Value, b.Value) && same(a.Detail, b.Detail) && same(a.Origin, b.Origin) &&
 		same(a.Previous, b.Previous) && a.Created == b.Created && a.Changed == b.Changed && a.Writes == b.Writes &&
 		same(a.Reason, b.Reason) && a.Tag == b.Tag && a.Lifetime == b.Lifetime && a.TimeLeft == b.TimeLeft &&
-		a.Sick == b.Sick &&
+		a.Sick == b.Sick && same(a.Instance, b.Instance) &&
 		string(a.Stamp) == string(b.Stamp) && a.Recorded == b.Recorded && a.SpreadMs == b.SpreadMs && a.Crowded == b.Crowded &&
 		a.Flags == b.Flags && a.Len == b.Len && a.Rev == b.Rev && a.Failed == b.Failed && a.ErrCode == b.ErrCode
 }
@@ -99,6 +103,17 @@ func TestDecodeAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}))
+}
+
+func TestDecodeInstance(t *testing.T) {
+	want := &Instance{
+		Address: new("a:80"), Host: new("a"), Port: new(int32(80)), Priority: new(int32(-1)), Weight: new(int32(2)),
+		Tags: []string{"eu", "new"}, Rank: new(int32(3)), Share: new(int32(4)), Unusable: new("why"),
+	}
+	encoded, err := proto.Marshal(want)
+	assert.Equal(t, nil, err)
+	assert.T(t, proto.Equal(want, DecodeInstance(encoded)), DecodeInstance(encoded))
+	assert.NotEqual(t, "", DecodeInstance(encoded[:3]).GetUnusable())
 }
 
 func TestDecodeAnswerRefuses(t *testing.T) {

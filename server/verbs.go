@@ -115,6 +115,9 @@ func (c *conn) allows(needs access.Level) bool {
 
 func (c *conn) serveSelf(i int32) error {
 	r := reply{flags: valid | done, value: []byte(c.cfg.Node.ID()), path: c.nameJournal()}
+	if c.call.Full {
+		r.length, r.hasLen = proto.APILevel, true
+	}
 	if r.path == c.cfg.Journal {
 		r.at, r.changed = c.cfg.JournalWrongUpTo, c.cfg.JournalDiscards
 	}

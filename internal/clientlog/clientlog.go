@@ -8,6 +8,7 @@ const (
 	NotConnected   = "the client has no connection yet, and keeps trying"
 	ConnectionLost = "connection lost"
 	OtherCluster   = "another cluster answers"
+	OldNodes       = "a request needs a newer node, and waits for one"
 	NotRegistered  = "a service cannot be registered"
 	Listing        = "the listing of a service has changed" // the attribute "listed" is true or false
 	Unusable       = "callers cannot use the address of a service"

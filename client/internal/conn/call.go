@@ -81,10 +81,21 @@ func (cm *Manager) Do(ctx context.Context, cl *Call) (Reply, error) {
 		if r.sent && !IsAnswer(r.Err) && !cl.repeatable() {
 			r.Err = UnknownOutcome(r.Err)
 		}
-		r.Err = CallError(cl.Verb, cl.Path, r.Err)
+		r.Err = CallError(cl.ShownVerb(), cl.Path, r.Err)
 	}
 	cm.freeCall(cl)
 	return r, r.Err
+}
+
+// ShownVerb returns the verb that names the call in errors.
+func (cl *Call) ShownVerb() proto.Request_Verb {
+	switch cl.Verb {
+	case proto.Request_COMMIT:
+		return proto.Request_TXN
+	case proto.Request_FOLLOW:
+		return proto.Request_WAIT
+	}
+	return cl.Verb
 }
 
 // Ask sends the call to the current node, and to others if that node fails or refuses it,
@@ -125,7 +136,9 @@ func (cm *Manager) Ask(ctx context.Context, cl *Call) Reply {
 			stale++
 			cl.withoutID = stale >= maxStaleStamps
 		case retryOnNextConn:
-			cn, err = cm.nextConn(ctx, cn, cl.Verb)
+			cn, err = cm.nextConn(ctx, cn, cl.isUrgent())
+		case retryOnNewNode:
+			cn, err = cm.findNewNode(ctx, cn, false)
 		case retryOnOtherNode:
 			if refusals++; refusals == MaxRefusals {
 				return r
@@ -214,6 +227,7 @@ const (
 	// the write's stamp (see writeID) was too old: resend with the fresh one from the refusal
 	retryWithNewStamp
 	retryOnOtherNode // the node refused, but another one may accept the request
+	retryOnNewNode   // the node is too old for the request, which was not sent
 )
 
 // nextStep returns what to do after an answer. A request that is not repeatable is sent again only
@@ -224,6 +238,8 @@ func (r *Reply) nextStep(repeatable bool) nextStep {
 		return returnReply
 	case errors.Is(r.Err, errs.StaleStamp):
 		return retryWithNewStamp
+	case !r.sent && errors.Is(r.Err, errs.OldNodes):
+		return retryOnNewNode
 	case IsAny(r.Err, errs.Readonly, errs.Full), repeatable && IsAny(r.Err, errs.NoQuorum, errs.TooLate):
 		return retryOnOtherNode
 	case errors.Is(r.Err, ErrLost) && (repeatable || !r.sent):

@@ -257,5 +257,6 @@ func (cl *Call) newRepeat() *Call {
 	_ = again.Msg.UnmarshalVT(encoded)
 	again.Msg.Tag, again.Path, again.write.user = &again.tag, cl.Path, cl.write.user
 	again.Idempotent, again.stays, again.hedges, again.isRepeat = cl.Idempotent, cl.stays, true, true
+	again.NeedsNewNode = cl.NeedsNewNode
 	return again
 }

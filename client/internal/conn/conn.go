@@ -81,6 +81,8 @@ type Conn struct {
 	quorumAsked atomic.Bool  // a quorumCheck is open
 	progressDue atomic.Bool  // send a progressQuery with the next session renewal
 	renewed     atomic.Bool  // the node has renewed a session since the last tick
+	isOld       atomic.Bool  // see IsOld
+	isAgeLogged atomic.Bool  // the log says that a request waits because the node is old
 
 	mu            sync.Mutex
 	draining      bool                  // new requests are refused: see drain
@@ -181,6 +183,9 @@ func (c *Conn) sendRequest(ctx context.Context, q *Request, s sink, many bool) (
 	q.heldOn = nil
 	if err := ctx.Err(); err != nil {
 		return 0, err
+	}
+	if c.IsOld() && !q.rewriteForOldNode() {
+		return 0, cmp.Or(c.Problem(), c.OldNodeError())
 	}
 	needsID := q.prepareID()
 	if !needsID { // prepareID has checked the size of a write that gets an id
@@ -396,7 +401,11 @@ func (c *Conn) readAnswers() error {
 func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 	c.mu.Lock()
 	cluster := c.Cluster
-	cluster.noteRev(a.Rev)
+	p, ok := c.requests[a.Tag]
+	// The first answer to a FOLLOW can name a revision in the future.
+	if a.Flags != int32(proto.Response_VALID) || ok && !p.follows {
+		cluster.noteRev(a.Rev)
+	}
 	if c.silence != nil {
 		c.heard.Store(true)
 		notify(c.wake)
@@ -411,7 +420,6 @@ func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 	}
 	c.noteStamp(a)
 
-	p, ok := c.requests[a.Tag]
 	if ok && (!p.isStream || a.Failed || a.Flags&int32(proto.Response_DONE) != 0) {
 		c.removeRequest(a.Tag, p)
 	}

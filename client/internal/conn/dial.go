@@ -127,6 +127,7 @@ func (d *dialer) askNodeID(ctx context.Context, cn *Conn) error {
 	}
 
 	cn.id, cn.WrongUpTo, cn.Discards = string(r.Value), r.At, r.Changed
+	cn.isOld.Store(r.Err == nil && r.Len < proto.APILevel)
 	return d.checkJournal(cn, r.Path)
 }
 

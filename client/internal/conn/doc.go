@@ -40,6 +40,7 @@
 //	nodes.go          the addresses of the nodes, and the watch that updates them
 //	name_service.go   finding the addresses by the cluster's name
 //	client_file.go    following a client file that is replaced
+//	old_nodes.go      requests that a node of release 1.11.0 cannot serve
 //	cluster.go        the identity of a cluster, and which revisions are valid in it
 //	errors.go         errors, and the link to client.Error
 //	inspect.go        access for the tests of package client

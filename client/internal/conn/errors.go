@@ -40,8 +40,8 @@ type Refusals struct {
 	Find func(error) (_ Refusal, ok bool) // returns the first refusal that an error is or wraps
 
 	// The targets for errors.Is. Each is the variable of package client with the same name after "Err" or "err".
-	BadPath, Full, NoJournals, NoQuorum, NotDurable, Other, OutcomeUnknown, Permission  error
-	Readonly, Recovered, RevMismatch, RightsChanged, StaleStamp, TooLate, ValueTooLarge error
+	BadPath, Full, NoJournals, NoQuorum, NotDurable, OldNodes, Other, OutcomeUnknown                error
+	Permission, Readonly, Recovered, RevMismatch, RightsChanged, StaleStamp, TooLate, ValueTooLarge error
 }
 
 // errs does not change after the initialization of package client.
@@ -74,6 +74,9 @@ func UnknownOutcome(err error) error { return fmt.Errorf("%w: %w", errs.OutcomeU
 
 // CallError adds the verb and path of a request to its error.
 func CallError(verb proto.Request_Verb, path string, err error) error {
+	if verb == proto.Request_LIST {
+		verb = proto.Request_WALK // the name of the method
+	}
 	what := strings.ToLower(verb.String())
 	if path != "" {
 		what += " " + path

@@ -6,10 +6,11 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// selfCall returns the first request on each connection. It names the journal that the client
-// writes, if there is one.
+// selfCall returns the first request on each connection. It asks for the node's API level, and names the
+// journal that the client writes, if there is one.
 func selfCall(journal string) *Call {
 	cl := NewCall(proto.Request_SELF)
+	cl.Msg.Full = &isTrue
 	if journal != "" {
 		cl.Msg.Journal = &journal
 	}

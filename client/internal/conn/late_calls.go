@@ -34,8 +34,11 @@ func (q *Request) kind(seen int64) callKind {
 		return quorumWrite
 	case q.Verb == proto.Request_SELF:
 		return localRead
-	case q.readsJournal() && q.Verb != proto.Request_WALK && q.Verb != proto.Request_GETDIR && q.Msg.Local == nil:
-		// WALK and GETDIR are excluded: a listing cannot be open at two nodes, and other nodes may lack
+	case q.beginsNow():
+		return quorumRead
+	case q.readsJournal() && q.Verb != proto.Request_WALK && q.Verb != proto.Request_LIST && q.Verb != proto.Request_GETDIR &&
+		q.Msg.Local == nil:
+		// Listings are excluded: a listing cannot be open at two nodes, and other nodes may lack
 		// its revision.
 		return longRead
 	case q.Msg.Until != nil && *q.Msg.Until <= seen, q.Verb == proto.Request_CLIENTS, q.Verb == proto.Request_STATUS,

@@ -389,8 +389,8 @@ func (lp *linkLoop) endHandshake(l *link, cn *Conn, about clusterFacts, err erro
 	}
 }
 
-// endProof tells the state machine whether the node of l has quorum, whether it lacks the revision that
-// a call needs, and whether the current connection is busy with a long read.
+// endProof tells the state machine whether the node of l has quorum, whether it lacks the revision or
+// the verb that a call needs, and whether the current connection is busy with a long read.
 func (lp *linkLoop) endProof(l *link, quorum bool) {
 	if err := l.conn.endReason(); err != nil {
 		lp.failLink(l, l.conn.wrapError(err))
@@ -400,7 +400,8 @@ func (lp *linkLoop) endProof(l *link, quorum bool) {
 	cur := lp.current.Load()
 	lp.step(reconnect.Proved{
 		Link: l.id, Quorum: quorum,
-		NoHistory: lp.nodes.hasForgotten(l.conn.id, lp.move.rev), InLongRead: cur != nil && cur.isInLongRead(),
+		CannotServe: lp.nodes.hasForgotten(l.conn.id, lp.move.rev) || lp.move.needsNew && l.conn.IsOld(),
+		InLongRead:  cur != nil && cur.isInLongRead(),
 	})
 }
 

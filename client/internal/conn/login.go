@@ -29,9 +29,9 @@ func (cm *Manager) Access(ctx context.Context, secret string) error {
 		case err != nil && !errors.Is(err, ErrLost):
 			return CallError(proto.Request_ACCESS, "", err)
 		}
-		next, err := cm.nextConn(ctx, cn, proto.Request_ACCESS)
+		next, err := cm.nextConn(ctx, cn, true)
 		if errors.Is(err, errs.Permission) && cm.retryWithSecret(secret) {
-			next, err = cm.nextConn(ctx, cn, proto.Request_ACCESS)
+			next, err = cm.nextConn(ctx, cn, true)
 		}
 		if err != nil {
 			return CallError(proto.Request_ACCESS, "", err)

@@ -249,9 +249,9 @@ func (cm *Manager) NoteWaitingCall() {
 }
 
 // nextConn waits until the connection old is replaced or resumed, and returns the connection to use.
-// Unless verb is WATCH or WAIT, it tells the state machine that a call is waiting.
-func (cm *Manager) nextConn(ctx context.Context, old *Conn, verb proto.Request_Verb) (*Conn, error) {
-	if verb != proto.Request_WATCH && verb != proto.Request_WAIT {
+// If isUrgent is set, it tells the state machine that a call is waiting.
+func (cm *Manager) nextConn(ctx context.Context, old *Conn, isUrgent bool) (*Conn, error) {
+	if isUrgent {
 		cm.NoteWaitingCall()
 	}
 	for {

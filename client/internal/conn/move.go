@@ -18,10 +18,11 @@ import (
 // wakes the linkLoop. The move ends when the state machine decides to stay, when the connection is
 // replaced or resumed, or when calls fail.
 type move struct {
-	rev    int64         // if not 0, skip nodes that are known not to have this revision
-	probes bool          // a watch needs rev, so ask each node where its history begins
-	done   chan struct{} // closed when the move has ended, with another node or without
-	pause  time.Duration // time until the next move is allowed; set before done is closed
+	rev      int64         // if not 0, skip nodes that are known not to have this revision
+	probes   bool          // a watch needs rev, so ask each node where its history begins
+	needsNew bool          // skip nodes of release 1.11.0
+	done     chan struct{} // closed when the move has ended, with another node or without
+	pause    time.Duration // time until the next move is allowed; set before done is closed
 }
 
 // moveAway leaves a node that refused a call, and returns the connection to a better one: one that

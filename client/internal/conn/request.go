@@ -42,7 +42,9 @@ type Request struct {
 	// FallsBack makes ErrNoJournals final for a durable write, whatever other attempts have done. The
 	// caller then repeats the write without durability.
 	FallsBack bool
-	write     writeID
+	// NeedsNewNode marks a COMMIT that must not become a TXN at an old node: see rewriteForOldNode.
+	NeedsNewNode bool
+	write        writeID
 	// sent is the value of Conn.age when the request was sent. It is set for a write with an id, and for
 	// a request that can become late.
 	sent reconnect.Time
@@ -53,7 +55,7 @@ func (q *Request) SetVerb(verb proto.Request_Verb) {
 	q.Msg.Reset()
 	q.Verb, q.info, q.Path, q.From, q.Idempotent = verb, verbs.Protocol().Info(verb), "", nil, false
 	q.Msg.Tag, q.Msg.Verb, q.shown, q.stays = &q.tag, &q.Verb, 0, false
-	q.hedges, q.withoutID, q.FallsBack = false, false, false
+	q.hedges, q.withoutID, q.FallsBack, q.NeedsNewNode = false, false, false, false
 }
 
 // SetPath sets the path or the glob of the request.
@@ -82,6 +84,12 @@ func (q *Request) IsWrite() bool { return q.info.Does == verbs.Writes }
 // table of verbs decides, except for the renewal of a session.
 func (q *Request) repeatable() bool { return q.info.Repeatable || q.Idempotent }
 
+// beginsNow reports whether the request is a watch whose node chooses the first revision. That takes a quorum.
+func (q *Request) beginsNow() bool { return q.Verb == proto.Request_FOLLOW && q.rev == 0 }
+
+// isUrgent reports whether the caller expects an answer soon, and does not merely wait for changes.
+func (q *Request) isUrgent() bool { return q.info.Does != verbs.Follows || q.beginsNow() }
+
 // readsJournal reports whether the node's journal may have to answer the request.
 func (q *Request) readsJournal() bool { return q.Msg.GetPast() || q.Msg.Time != nil }
 
@@ -109,7 +117,8 @@ func (q *Request) prepareID() bool {
 	}
 	q.Msg.Id, q.Msg.Stamp = nil, nil
 	switch q.Verb {
-	case proto.Request_DRAIN, proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN:
+	case proto.Request_SET, proto.Request_DEL, proto.Request_ESET, proto.Request_TXN, proto.Request_COMMIT,
+		proto.Request_DRAIN:
 		return q.hedges && !q.withoutID && q.fitsFrame(stampRoom)
 	// Only the creation of a session gets an id. A repeated renewal would wait for half a lease, and
 	// renew nothing.
@@ -144,12 +153,14 @@ type Reply struct {
 	Writes   int64  // for an event or a walked file, the number of its writes
 	Changed  int64  // the latest change of a file directly in the directory; set with at
 	At       int64  // for a read of one file, the revision of the state that was read
-	Lifetime int64  // the file's TTL, in milliseconds
+	Lifetime int64  // the file's TTL, or how long the locks that a write has taken still block; in milliseconds
 	TimeLeft int64  // what remains of the file's TTL, in milliseconds
 	Previous []byte // for an event, an encoded answer with the file before the change, if the request asked for it
 	Err      error  // a *client.Error if the node refused; otherwise the call or its connection ended
 	sent     bool   // the request was given to the connection, so the node may have received it
 	recorded bool   // the cluster has stored this reply as the result for the write's id, so it is final
+
+	Instance *proto.Instance // the file's value as a server's registration, if the request asked for it
 }
 
 // newReply copies the answer, because its memory is used again. It does not decode a refusal.
@@ -169,6 +180,9 @@ func newReply(a *proto.Answer) Reply {
 		TimeLeft: a.TimeLeft,
 		sent:     true,
 		recorded: a.Recorded,
+	}
+	if a.Instance != nil {
+		r.Instance = proto.DecodeInstance(a.Instance)
 	}
 	if len(a.Origin) > 0 { // copy the value and the origin with one allocation
 		n := len(a.Value)

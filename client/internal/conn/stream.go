@@ -56,7 +56,7 @@ func NeedsHistory(cur Cursor) bool {
 //
 //	streamIdle    -> streamOpen     the reader sent the request
 //	streamOpen    -> streamIdle     the queue was full, so the request was cancelled; or the connection was lost
-//	streamOpen    -> streamRefused  the node is full, no longer has the history, or denies access
+//	streamOpen    -> streamRefused  the node is full, lacks the history or a quorum, or denies access
 //	streamRefused -> streamIdle     the reader takes the refusal, and looks for another node or secret
 //	any           -> streamEnded    final
 type streamState int
@@ -97,6 +97,7 @@ type Stream struct {
 	cursor    Cursor
 	noted     Reply     // the answer that the cursor is noting; a local variable would cost an allocation
 	from      *Cluster  // the cluster that the cursor's latest revision is from
+	accepted  bool      // a node has answered one of the requests
 	slow      bool      // the queue was full since the latest request was sent
 	dedicated *Conn     // a connection for this stream alone, or nil
 	drained   sync.Cond // signalled when the queue is empty, or the state changes
@@ -113,6 +114,9 @@ type subscription struct {
 	conn  *Conn
 	login *Login // the login of conn before the request was sent
 	tag   int32
+
+	isAcknowledged bool // the request is a FOLLOW, whose first answer says where it begins
+	beginsNow      bool // see Request.beginsNow
 }
 
 // NewStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are
@@ -146,7 +150,7 @@ func (s *Stream) sendRequest() error {
 			if !s.latest.conn.logInAgain(s.life, s.latest.login) {
 				return refused
 			}
-		case errors.Is(refused, errs.Full):
+		case IsAny(refused, errs.Full, errs.NoQuorum, errs.Readonly):
 			cn, err = s.conns.moveAway(s.life, s.latest.conn, refused)
 		default:
 			cn, err = s.conns.moveForHistory(s.life, s.latest.conn, &s.req, true)
@@ -164,10 +168,15 @@ func (s *Stream) sendRequest() error {
 	}
 	for {
 		err := s.sendOn(cn)
-		if !errors.Is(err, ErrLost) {
+		switch {
+		case errors.Is(err, ErrLost):
+			cn, err = s.conns.nextConn(s.life, cn, s.req.isUrgent())
+		case errors.Is(err, errs.OldNodes):
+			cn, err = s.leaveOldNode(cn)
+		default:
 			return err
 		}
-		if cn, err = s.conns.nextConn(s.life, cn, s.req.Verb); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -194,6 +203,7 @@ func (s *Stream) sendOn(cn *Conn) error {
 	// Only the first request may move to another node when it is late. Otherwise a read that is slow at
 	// every node would never end.
 	s.req.hedges = s.latest == nil
+	sub.isAcknowledged, sub.beginsNow = s.req.Verb == proto.Request_FOLLOW, s.req.beginsNow()
 	s.latest = sub
 	if s.state != streamEnded {
 		s.state = streamOpen
@@ -219,32 +229,40 @@ func (s *Stream) sendOn(cn *Conn) error {
 	return nil
 }
 
-// AwaitAccepted returns when a node has accepted the request of a watch, or with the reason why
-// none does. Only the reader may call it.
+// AwaitAccepted returns when a node has accepted the request of a watch. If none does, the stream ends with the
+// error that it returns. Only the reader may call it.
 //
-// A node does not acknowledge a watch. But it refuses one before it answers the next request of the
+// A node acknowledges a FOLLOW, but not a WATCH. It refuses a WATCH before it answers the next request of the
 // connection.
 func (s *Stream) AwaitAccepted() error {
-	for answered := false; ; {
+	for answered := false; !s.isAccepted(); {
 		hasAnswers, state, err := s.takeQueued(func() {})
 		switch {
 		case hasAnswers, err != nil, answered && state == streamOpen:
 			return err
 		case state != streamOpen:
 			if answered, err = false, s.sendRequest(); err != nil {
-				return err
+				s.endAfterQueue(err)
 			}
 			continue
+		case s.req.Verb == proto.Request_WATCH:
+			r := s.latest.conn.roundTrip(s.life, localCall(proto.Request_REV))
+			answered = r.Err == nil || IsAnswer(r.Err)
 		}
-
-		r := s.latest.conn.roundTrip(s.life, localCall(proto.Request_REV))
-		if answered = r.Err == nil || IsAnswer(r.Err); !answered {
+		if !answered {
 			select {
-			case <-s.ready: // wait until the stream has noticed the lost connection too
+			case <-s.ready: // for a WATCH, wait until the stream has noticed the lost connection too
 			case <-s.life.Done():
 			}
 		}
 	}
+	return nil
+}
+
+func (s *Stream) isAccepted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.accepted
 }
 
 // Next waits for the next answer. At the end of the stream the error is io.EOF.
@@ -362,6 +380,7 @@ func (sub *subscription) takeReply(r Reply) {
 		return
 	}
 
+	isFirst := !s.accepted
 	switch {
 	case s.state == streamEnded:
 	case r.Err != nil:
@@ -373,7 +392,7 @@ func (sub *subscription) takeReply(r Reply) {
 	full, dedicated := s.isFull(), sub.conn == s.dedicated
 	queued, isOpen := len(s.queue)-s.head, s.state == streamOpen
 	s.mu.Unlock()
-	if queued > 0 || !isOpen {
+	if queued > 0 || !isOpen || isFirst && sub.isAcknowledged {
 		s.wakeReader()
 	}
 	switch {
@@ -430,7 +449,10 @@ func (s *Stream) handleError(err error) {
 		s.endLocked(err)
 	case errors.Is(err, ErrLost):
 		s.state = streamIdle
-	case (errors.Is(err, errs.Full) || errors.Is(err, errs.TooLate) && s.cursor.MayMove()) && s.refusals < MaxRefusals-1:
+	case s.refusals == MaxRefusals-1:
+		s.endLocked(err)
+	case errors.Is(err, errs.Full), errors.Is(err, errs.TooLate) && s.cursor.MayMove(),
+		s.latest.beginsNow && IsAny(err, errs.NoQuorum, errs.Readonly):
 		s.state, s.err = streamRefused, err
 		s.refusals++
 	default:
@@ -440,7 +462,10 @@ func (s *Stream) handleError(err error) {
 
 // pushReply queues an answer unless it is a repeated one. mu is held.
 func (s *Stream) pushReply(r Reply) {
-	s.refusals, s.from = 0, s.latest.conn.Cluster
+	s.refusals, s.from, s.accepted = 0, s.latest.conn.Cluster, true
+	if s.latest.beginsNow {
+		s.from.noteRev(r.Rev)
+	}
 	s.noted = r
 	isNew := r.Has(proto.Response_VALID) && s.cursor.NoteReply(&s.noted)
 	if r, s.noted = s.noted, (Reply{}); isNew {

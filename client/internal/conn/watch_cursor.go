@@ -7,17 +7,20 @@ import (
 )
 
 // WatchCursor is the position of a watch: a revision, and the paths of that revision's changes that have
-// arrived. Counting those changes would not be enough: if the user's permissions change between two
-// requests, the second one shows other changes of the same revision.
+// arrived. Counting those changes would not be enough: in a range of the past, a change of the user's
+// permissions between two requests makes the second one show other changes of the same revision.
 type WatchCursor struct {
-	Glob       string
-	NoMove     bool   // do not try other nodes if this one no longer has the revision
-	ForOthers  bool   // add Previous and progress events: see Client.WatchPrevious
-	Progress   bool   // add progress events, which have no Path, but not Previous
-	SameRights bool   // end with ErrRightsChanged if the user's permissions change
-	From       int64  // the next revision to request
-	Shown      int64  // the latest revision that the caller has seen
-	Until      *int64 // the last revision to return; nil: the watch has no end
+	Glob string
+	// Below says that Glob is a path that stands for itself and all files below it. Otherwise a path without
+	// wildcards stands for one file, and From must be set.
+	Below     bool
+	Instances bool   // ask for Reply.Instance; this implies Below
+	NoMove    bool   // do not try other nodes if this one no longer has the revision
+	ForOthers bool   // add Previous and progress events: see Client.WatchPrevious
+	Progress  bool   // add progress events, which have no Path, but not Previous
+	From      int64  // the next revision to request; 0: the first answer tells it
+	Shown     int64  // the latest revision that the caller has seen
+	Until     *int64 // the last revision to return; nil: the watch has no end
 	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
 	// revision may follow.
 	seen     []uint64
@@ -25,20 +28,27 @@ type WatchCursor struct {
 	seed     maphash.Seed
 }
 
+// NeedsNewNode reports whether a WATCH, which is all that a node of release 1.11.0 has, would be wrong.
+func (w *WatchCursor) NeedsNewNode() bool { return w.Below || w.Instances }
+
 // FillRequest implements Cursor.
 func (w *WatchCursor) FillRequest(q *Request) {
-	q.SetVerb(proto.Request_WATCH)
+	if w.From == 0 || w.NeedsNewNode() {
+		q.SetVerb(proto.Request_FOLLOW)
+	} else {
+		q.SetVerb(proto.Request_WATCH)
+	}
 	q.SetPath(w.Glob)
 	q.SetRev(w.From)
 	q.Msg.Until, q.shown = w.Until, w.Shown
 	if w.ForOthers {
 		q.Msg.Previous = &isTrue
 	}
-	if w.SameRights {
-		q.Msg.SameRights = &isTrue
-	} else if w.Glob == addrGlob {
-		// If the field is absent, a stopping member of the previous release adds a deletion to the watch.
-		q.Msg.SameRights = new(false)
+	if w.Instances {
+		q.Msg.Instances = &isTrue
+	}
+	if w.Until == nil && q.Verb == proto.Request_WATCH {
+		q.Msg.SameRights = &isTrue // only nodes of release 1.11.0 need to be asked for that
 	}
 	w.repeated = nil
 	if len(w.seen) > 0 {
@@ -51,6 +61,9 @@ func (w *WatchCursor) FillRequest(q *Request) {
 
 // NoteReply implements Cursor.
 func (w *WatchCursor) NoteReply(r *Reply) bool {
+	if w.From == 0 { // the first answer to a FOLLOW
+		w.From = r.Rev + 1
+	}
 	if r.Rev < w.From {
 		return false
 	}

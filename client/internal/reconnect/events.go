@@ -48,10 +48,10 @@ type (
 
 	// Proved ends a handshake, and says whether the node has quorum.
 	Proved struct {
-		Link       LinkID
-		Quorum     bool
-		NoHistory  bool // the node lacks the revision that the latest refused call needs
-		InLongRead bool // a move would make a long read on the current link begin again
+		Link        LinkID
+		Quorum      bool
+		CannotServe bool // the node lacks the revision or the verb that the latest refused call needs
+		InLongRead  bool // a move would make a long read on the current link begin again
 	}
 
 	// Sickness says that the node of a link has begun or ceased to mark its answers as sick. For the

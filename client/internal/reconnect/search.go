@@ -21,7 +21,7 @@ type Reason uint16
 //	Crowded      in the spread, or never      one                   a healthy node, about as near
 //	Sick         within the spread            one, then by backoff  the same
 //	LateCall     after the spread             one, then by backoff  another node that answers first
-//	Refused      at once, or not at all       one                   another node, with the history
+//	Refused      at once, or not at all       one                   another node that can serve the call
 //	LateRenewal  within the spread            until RenewalDone     a node without an open renewal
 //	Leaving      within the spread            one                   another node
 //	Silent       within it, or at a call      until Heard           any node
@@ -285,7 +285,7 @@ func (m *Machine) fitsReason(l *link) bool {
 	case why <= Sick:
 		return m.isNearEnough(l) && m.book.isRegistered(node) && !l.sick
 	}
-	return why != Refused || !l.proved.NoHistory
+	return why != Refused || !l.proved.CannotServe
 }
 
 // bestFallback returns the best of the nodes that a client without a connection accepts only as a last

@@ -127,6 +127,9 @@ func (s *seeker) serveConn(ctx context.Context, nc net.Conn, a *asker) {
 			answer = proto.NewRefusal(proto.Response_READONLY, s.latestWait().Cause, s.cfg.WhyWaiting())
 		case *req.Verb == proto.Request_SELF:
 			answer = &proto.Response{Value: []byte(s.me.Load().ID)}
+			if req.GetFull() {
+				answer.Len = new(int32(proto.APILevel))
+			}
 			if journal := s.journal.Load(); req.Journal != nil && *journal != "" {
 				// The request comes from doozer-backup, which asks for the id of this node's journal.
 				answer.Path = journal

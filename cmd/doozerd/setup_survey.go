@@ -75,7 +75,7 @@ func readRegistered(ctx context.Context, cfg client.Config, addrs []string) (reg
 	files := registered{}
 	return files, askCluster(ctx, cfg, addrs, func(ctx context.Context, c *client.Client) error {
 		for _, glob := range []string{ctl.Name, ctl.Slots + "/*", ctl.Nodes + "/**", ctl.Backups + "/**"} {
-			for f, err := range c.Walk(ctx, glob) {
+			for f, err := range c.OneFile().Walk(ctx, glob) {
 				if err != nil {
 					return err
 				}

@@ -101,7 +101,7 @@ func (f *tailer) followStretches(ctx context.Context, after int64) error {
 	for {
 		err := f.followStretch(ctx, after)
 		// New rights can hide or reveal files. If the backup may go on, it takes a new snapshot below.
-		if errors.Is(err, client.ErrRightsChanged) {
+		if errors.Is(err, client.ErrRightsChanged) && f.checkRights != nil {
 			if err := f.checkRights(ctx); err != nil {
 				return err
 			}
@@ -164,11 +164,7 @@ func (f *tailer) followStretch(ctx context.Context, after int64) error {
 		after = head.Rev
 	}
 
-	watch := f.c.Watch
-	if f.checkRights != nil {
-		watch = f.c.WatchSameRights
-	}
-	w, err := watch(ctx, all, after+1)
+	w, err := f.c.Watch(ctx, all, after+1)
 	if err != nil {
 		return err
 	}

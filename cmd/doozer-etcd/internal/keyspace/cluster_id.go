@@ -22,7 +22,7 @@ type clusterID struct{ hash atomic.Uint64 }
 // its cluster, which a restored or a new cluster then replaces.
 func followClusterID(ctx context.Context, c *client.Client) (*clusterID, error) {
 	// ctl.LastingID changes only together with ctl.ID.
-	m, err := c.Mirror(ctx, ctl.ID)
+	m, err := c.OneFile().Mirror(ctx, ctl.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -191,7 +191,7 @@ func (d *deletions) load(v *View, mark *client.File) error {
 // cluster rewrites with each deletion of a key. The caller knows that the mark changed at revision "to";
 // if that change is not found, the error is errUnknownDeletions.
 func (v *View) deletionRevs(from, to int64) (revs []int64, _ error) {
-	for ev, err := range v.Client.PastChanges(v.ctx, ctl.DeletionMark(string(v.Dir)), from, to) {
+	for ev, err := range v.Client.OneFile().PastChanges(v.ctx, ctl.DeletionMark(string(v.Dir)), from, to) {
 		if err != nil {
 			return revs, err
 		}

@@ -151,7 +151,8 @@ func (f *feed) stopUnused() {
 }
 
 // followUntil follows the cluster until ctx ends. If the cluster no longer has a change that the feed
-// needs, the feed restarts at the latest revision, and its watches have to catch up by themselves.
+// needs, or the user's permissions change, the feed restarts at the latest revision, and its watches have to
+// catch up by themselves.
 func (f *feed) followUntil(ctx context.Context, run *feedRun) {
 	f.memory.begin(run, f)
 	defer f.memory.end(run)

@@ -396,7 +396,7 @@ func (s *LeaseServer) awaitCleanUp(ctx context.Context, session string, rev int6
 		if err != nil || is == client.Missing {
 			return err
 		}
-		ev, err := s.Client.Wait(ctx, note, max(is, rev)+1)
+		ev, err := s.Client.OneFile().Wait(ctx, note, max(is, rev)+1)
 		if err != nil || ev.Del {
 			return err
 		}

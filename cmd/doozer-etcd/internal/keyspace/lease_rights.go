@@ -83,7 +83,7 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 		for _, link := range part {
 			t.Del(strings.TrimPrefix(link.Path, ctl.Links), client.Missing)
 		}
-		if _, err := g.user.Client.Commit(ctx, t); !errors.Is(err, client.ErrRevMismatch) {
+		if _, err := g.user.Client.Commit(WithEtcdLocks(ctx), t); !errors.Is(err, client.ErrRevMismatch) {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func (s *Store) Open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if s.imports, err = s.Client.Mirror(ctx, s.Dir.ImportState()); err == nil {
+	if s.imports, err = s.Client.OneFile().Mirror(ctx, s.Dir.ImportState()); err == nil {
 		context.AfterFunc(ctx, s.imports.Close)
 	}
 	return err
@@ -108,12 +108,18 @@ var ErrImporting = status.Error(
 	`an import from etcd is in progress: writes are possible after "doozer-etcd import -finish"`,
 )
 
+// WithEtcdLocks returns the context for a write of keys or leases. In etcd, a lock passes on as soon as its key is
+// deleted or its lease is revoked, so the node must not wait for the holder to stop.
+func WithEtcdLocks(ctx context.Context) context.Context {
+	return client.WithHolder(ctx, client.HolderStopped)
+}
+
 // commit commits the change of a client, unless an import is in progress, which would overwrite it.
 func (s *Store) commit(ctx context.Context, t *client.Txn) (rev int64, err error) {
 	if s.isImporting() {
 		return 0, ErrImporting
 	}
-	return s.Client.Commit(ctx, t)
+	return s.Client.Commit(WithEtcdLocks(ctx), t)
 }
 
 // commitDeletion is commit, and also returns how many keys were deleted, or 0 if the node does not tell.
@@ -121,7 +127,7 @@ func (s *Store) commitDeletion(ctx context.Context, t *client.Txn) (rev int64, d
 	if s.isImporting() {
 		return 0, 0, ErrImporting
 	}
-	return s.Client.CommitAndCount(ctx, t)
+	return s.Client.CommitAndCount(WithEtcdLocks(ctx), t)
 }
 
 func (s *Store) isImporting() bool { return s.imports != nil && s.imports.View().Len() > 0 }

@@ -161,7 +161,7 @@ func (w *watch) sendPast(from, to int64) (next int64, err error) {
 	if len(glob) > store.MaxPath {
 		glob = w.Dir.all()
 	}
-	for ev, err := range w.Client.PastChanges(w.ctx, glob, from, to) {
+	for ev, err := range w.Client.OneFile().PastChanges(w.ctx, glob, from, to) {
 		if err != nil || w.ended.Load() {
 			return next, err
 		}

@@ -188,7 +188,7 @@ func (im *importer) writePart(ctx context.Context, changes []keyChange) error {
 	t := new(client.Txn).Check(im.Dir.ImportState(), im.stateRev)
 	addChanges(im.Dir, t, changes)
 	for {
-		_, err := im.Client.Commit(ctx, t)
+		_, err := im.Client.Commit(keyspace.WithEtcdLocks(ctx), t)
 		if errors.Is(err, client.ErrRevMismatch) {
 			return ErrTakenOver
 		}

@@ -60,17 +60,11 @@ func (s source) RevOf(ctx context.Context, path string, at int64) (int64, error)
 
 // Files implements undo.Source.
 func (s source) Files(ctx context.Context, glob string, at int64) (undo.Tree, error) {
-	files := s.Walk(ctx, glob, s.optionsAt(at)...)
+	files := s.OneFile().Walk(ctx, glob, s.optionsAt(at)...)
 	if s.progress != nil {
 		files = meterWalk(s.progress, glob, files)
 	}
-	if undo.IsGlob(glob) {
-		return collectFiles(files)
-	}
-	// To the planner a plain path is one file, whereas Walk also lists a directory.
-	return collectFiles(func(yield func(client.File, error) bool) {
-		files(func(f client.File, err error) bool { return (err != nil || f.Path == glob) && yield(f, err) })
-	})
+	return collectFiles(files)
 }
 
 func collectFiles(files iter.Seq2[client.File, error]) (undo.Tree, error) {
@@ -165,7 +159,7 @@ const historyTime = time.Minute
 func (s source) readEvents(ctx context.Context, glob string, from, upTo int64) ([]undo.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, historyTime)
 	defer cancel()
-	w, err := s.Watch(ctx, glob, from)
+	w, err := s.OneFile().Watch(ctx, glob, from)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func addAdministrator(t *testing.T, n *node) []string {
 	return []string{"DOOZER_USER=" + strings.TrimSpace(login)}
 }
 
-// A backup continues with a new snapshot under a user that was created while the backup was stopped.
+// A backup continues without a gap under a user that was created while the backup was stopped.
 func TestBackupResumesAsNewUser(t *testing.T) {
 	t.Parallel()
 	n, dir := startGuarded(t, 1)[0], t.TempDir()
@@ -44,9 +44,9 @@ func TestBackupResumesAsNewUser(t *testing.T) {
 	set(t, n.c, "/b", client.Missing, "2")
 	env := addAdministrator(t, n)
 	b = startProgram(t, "doozer-backup", env, "the resumed backup", "run", "-d", dir, "-a", n.addr)
-	b.logged(t, "saved a snapshot of the cluster")
 	last := set(t, n.c, "/a", client.Clobber, "3")
 	awaitInBackup(t, dir, last)
+	assert.T(t, !strings.Contains(b.Stderr.String(), "snapshot of the cluster"), b.Stderr.String())
 	sameAsNode(t, archive(t, dir), n, last)
 }
 

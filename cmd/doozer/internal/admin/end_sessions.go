@@ -21,8 +21,9 @@ import (
 // EndSessionsVerb is "doozer end-sessions".
 var EndSessionsVerb = subcmd.Verb{
 	Name: "end-sessions", Args: "<user or address>", Min: 1, Max: 1, Durable: true, Formats: "json",
-	Force: "end the sessions without confirmation",
-	Brief: "end all sessions of a user",
+	TakesLocks: true,
+	Force:      "end the sessions without confirmation",
+	Brief:      "end all sessions of a user",
 	Help: `Ends the sessions and the etcd leases of a user, and deletes their files. It
 shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
 
@@ -45,9 +46,8 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		isDryRun := fs.Bool("dry-run", false, "print the sessions and all their files, and end nothing")
 		onlyUnused := fs.Bool("unused", false, "only the sessions that have no file")
-		now := subcmd.NowFlag(fs)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return endSessions(ctx, inv, args[0], ending{onlyUnused: *onlyUnused, now: *now}, *isDryRun)
+			return endSessions(ctx, inv, args[0], ending{onlyUnused: *onlyUnused}, *isDryRun)
 		}
 	},
 	Complete: subcmd.ByPosition(userOrGroup),
@@ -59,9 +59,6 @@ type usersSession struct {
 	created int64 // tells the session from a later one with the same name; 0 if unknown
 	label   string
 	files   []string
-
-	lease    string // the value of the session's ctl.SessionLease
-	leaseRev int64
 }
 
 // sessionsPlan has the sessions to end, by name.
@@ -147,9 +144,7 @@ func planSessions(ctx context.Context, inv *subcmd.Invocation, user string, rev 
 		name, isLease := strings.CutPrefix(f.Path, ctl.SessionLease(""))
 		if owner := plan[string(f.Value)]; owner != nil {
 			owner.files = append(owner.files, ctl.Linked(f.Path))
-		} else if s := plan[name]; isLease && s != nil {
-			s.lease, s.leaseRev = string(f.Value), f.Rev
-		} else if isLease && !others[name] && isOf(&f, user) {
+		} else if isLease && plan[name] == nil && !others[name] && isOf(&f, user) {
 			plan[name] = &usersSession{path: f.Path, created: f.Created, label: "a lease without a session"}
 		}
 	}
@@ -168,6 +163,19 @@ func (plan sessionsPlan) addFile(session, file string) {
 	if owner := plan[session]; owner != nil && !slices.Contains(owner.files, file) {
 		owner.files = append(owner.files, file)
 	}
+}
+
+// lockEntries returns the sessions' files in the queues of locks, sorted.
+func (plan sessionsPlan) lockEntries() (entries []string) {
+	for name, s := range plan {
+		for _, file := range s.files {
+			if ctl.LockOf(file, name) != "" {
+				entries = append(entries, file)
+			}
+		}
+	}
+	slices.Sort(entries)
+	return entries
 }
 
 // sessionsSummary is the output of end-sessions.

@@ -9,7 +9,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/meta/lockqueue"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -18,15 +17,13 @@ import (
 // ending ends the sessions of a plan.
 type ending struct {
 	onlyUnused bool // -unused
-	now        bool // -now
 
-	leases subcmd.Leases
-	plan   sessionsPlan
-	rev    int64 // the plan has the files that its sessions have got up to this revision
+	plan sessionsPlan
+	rev  int64 // the plan has the files that its sessions have got up to this revision
 }
 
 const (
-	// endedAtOnce is how many sessions end in one transaction. Each takes up to three steps.
+	// endedAtOnce is how many sessions end in one transaction. Each takes two steps, and the node adds one.
 	endedAtOnce = client.MostSteps / 4
 	// maxConflicts is how many transactions in a row may fail because of other writes, before the command
 	// gives up.
@@ -34,9 +31,9 @@ const (
 )
 
 // carryOut ends the sessions, and waits until the cluster has deleted their files.
-func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) (err error) {
-	if e.leases, err = inv.ReadLeases(ctx); err != nil {
-		return err
+func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) error {
+	if e.onlyUnused { // a session without files holds no lock
+		ctx = client.WithHolder(ctx, client.HolderStopped)
 	}
 	for todo, conflicts := slices.Sorted(maps.Keys(e.plan)), 0; len(todo) > 0; {
 		if conflicts == maxConflicts {
@@ -56,6 +53,7 @@ func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) (err erro
 		}
 		todo = rest
 	}
+	inv.ReportLockWait(e.plan.lockEntries())
 
 	for {
 		isLeft, err := e.plan.hasLeftovers(ctx, inv.Client)
@@ -115,30 +113,17 @@ func (e *ending) endFirst(ctx context.Context, inv *subcmd.Invocation, todo []st
 		// session. So the transaction requires that no file at all was written since e.rev.
 		txn.CompareRange(client.Range{Dir: "/"}, client.Revision, client.Less|client.Equal, e.rev)
 	}
-	revocations := e.listRevocations(lot)
-	for _, r := range revocations {
-		subcmd.AddRevocation(txn, r)
-	}
 
 	_, err := inv.Writer().Commit(ctx, txn)
 	switch step, hasStep := client.FailedStep(err); {
 	case err == nil:
-		for _, r := range revocations {
-			inv.ReportRevocation(r, e.plan[r.Session].files)
-		}
 		return todo[len(lot):], nil
-	case !hasStep || !errors.Is(err, client.ErrRevMismatch):
+	case !errors.Is(err, client.ErrRevMismatch), errors.Is(err, client.ErrOtherCluster):
 		return nil, err
-	case step/2 < len(lot):
+	case hasStep && step/2 < len(lot):
 		return e.dropEnded(ctx, inv, todo, len(lot), step/2)
-	case e.onlyUnused:
-		return todo, nil
-	default: // the session has set a lock-delay
-		name := revocations[step-2*len(lot)].Session
-		lease, rev, err := inv.Client.Get(ctx, ctl.SessionLease(name))
-		e.plan[name].lease, e.plan[name].leaseRev = string(lease), rev
-		return todo, err
 	}
+	return todo, nil // a file was written, or a session has just set its lock-delay
 }
 
 // dropEnded returns todo without todo[failed], and without those of its first n sessions that are missing.
@@ -159,16 +144,6 @@ func (e *ending) dropEnded(ctx context.Context, inv *subcmd.Invocation, todo []s
 		}
 	}
 	return todo[dropped:], nil
-}
-
-// listRevocations returns the revocations of those sessions that can have locks which must outlast them.
-func (e *ending) listRevocations(sessions []string) (list []lockqueue.Revocation) {
-	for _, name := range sessions {
-		if s := e.plan[name]; !e.now && !e.onlyUnused && store.IsSession(s.path) {
-			list = append(list, e.leases.Revocation(name, s.lease, s.leaseRev))
-		}
-	}
-	return list
 }
 
 // addEnd adds the two steps that end the session. They fail if it has ended meanwhile.

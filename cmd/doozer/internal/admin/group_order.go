@@ -126,7 +126,7 @@ func readConcerned(ctx context.Context, inv *subcmd.Invocation, changed []*right
 
 	all := make(userSet)
 	for _, glob := range globs {
-		for f, err := range inv.Client.Walk(ctx, rights.FilePath(glob)) {
+		for f, err := range inv.Client.OneFile().Walk(ctx, rights.FilePath(glob)) {
 			if err != nil {
 				return nil, err
 			}

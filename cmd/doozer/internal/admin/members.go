@@ -352,7 +352,7 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 
 	ctx, cancel := context.WithTimeout(ctx, inForce)
 	defer cancel()
-	taken, err := ch.inv.AwaitChange(ctx, path, rev+1, func(id string) bool { return id != "" })
+	taken, err := subcmd.AwaitChange(ctx, ch.inv.Client.OneFile(), path, rev+1, func(id string) bool { return id != "" })
 	id := string(taken.Value)
 	if err == nil {
 		err = ch.awaitNewMember(ctx, id)
@@ -453,7 +453,7 @@ func (ch *memberChange) awaitWritable(ctx context.Context, id string, writable b
 	if err != nil || isWanted(string(value)) {
 		return err
 	}
-	_, err = ch.inv.AwaitChange(ctx, path, rev+1, isWanted)
+	_, err = subcmd.AwaitChange(ctx, ch.inv.Client.OneFile(), path, rev+1, isWanted)
 	return err
 }
 

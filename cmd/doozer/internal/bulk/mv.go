@@ -14,7 +14,7 @@ import (
 // MvVerb is "doozer mv".
 var MvVerb = subcmd.Verb{
 	Name: "mv", Args: "<from> <to>", Min: 2, Max: 2,
-	CleansUpOnSignal: true, Formats: "json", Durable: true,
+	CleansUpOnSignal: true, Formats: "json", Durable: true, TakesLocks: true,
 	Force: "overwrite existing files",
 	Brief: "move or rename a file or directory",
 	Help: `Moves a file or directory to <to>, and prints the new revision.

@@ -21,6 +21,7 @@ import (
 // UndoVerb is "doozer undo".
 var UndoVerb = subcmd.Verb{
 	Name: "undo", Args: "[<path>...]", Min: 0, Max: -1, AtRev: true, Durable: true, Formats: "json",
+	TakesLocks:       true,
 	CleansUpOnSignal: true,
 	AsksAllNodes:     true,
 	Rev:              "return the files to this `revision`",

@@ -26,9 +26,11 @@ type fileSource struct {
 	// outageOnly restricts the saved copy to outages. The copy is then not used when accept has rejected
 	// the cluster's current files.
 	outageOnly bool
+
+	onDemand bool // the template selects the files, so a path without wildcards is one file
 }
 
-// roomPause is the time between two attempts to get a watch at nodes that are full.
+// roomPause is the time between two attempts to get a watch at nodes that are full or too old.
 const roomPause = time.Second
 
 const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
@@ -61,9 +63,10 @@ func (s *fileSource) start(ctx context.Context, inv *subcmd.Invocation, files *r
 	return s.load(ctx, files)
 }
 
-// load loads the files. Unless s.once is set, it waits while there is no quorum, or while the node is
-// too full to accept a watch.
+// load loads the files. Unless s.once is set, it waits while there is no quorum, or while the nodes are
+// too full or too old to accept the watch.
 func (s *fileSource) load(ctx context.Context, files *render.Files) error {
+	s.onDemand = files.LoadsOnDemand()
 	switch {
 	case s.saved.File != "":
 		return files.Load(ctx, s.mirror)
@@ -73,7 +76,7 @@ func (s *fileSource) load(ctx context.Context, files *render.Files) error {
 
 	for first := true; ; first = false {
 		err := s.inv.UntilQuorum(ctx, func() error { return files.Load(ctx, s.mirror) })
-		if !errors.Is(err, client.ErrFull) {
+		if !errors.Is(err, client.ErrFull) && !errors.Is(err, client.ErrOldNodes) {
 			return err
 		}
 		if first {
@@ -102,7 +105,9 @@ func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) error
 		}
 	}
 
-	search := func(ctx context.Context, q client.Search) (*client.Page, error) { return inv.Client.Search(ctx, q) }
+	search := func(ctx context.Context, q client.Search) (*client.Page, error) {
+		return inv.Client.OneFile().Search(ctx, q)
+	}
 	if s.once {
 		return files.CheckAccess(ctx, search)
 	}
@@ -113,7 +118,10 @@ func (s *fileSource) checkAccess(ctx context.Context, files *render.Files) error
 // connection of its own.
 func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, error) {
 	inv := s.inv
-	if s.saved.File == "" {
+	switch {
+	case s.saved.File == "" && s.onDemand:
+		return inv.Client.OneFile().Mirror(ctx, glob)
+	case s.saved.File == "":
 		return inv.Client.Mirror(ctx, glob)
 	}
 

@@ -227,14 +227,14 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 // leaveLimit is how long leaveAfterEnd waits for the cluster, whose outage may have ended the session.
 const leaveLimit = 2 * time.Second
 
-// leaveAfterEnd deletes the session's place in the queue at dir if the session has ended. No command may
-// run any more. After a lockqueue.Revocation the place would block the queue for a whole lease, and it does
-// so if this fails.
+// leaveAfterEnd deletes the session's place in the queue at dir if the session has ended. The command must
+// have stopped. If another client has ended the session, the place would otherwise block the queue for a whole
+// lease, and it does so if this fails.
 func (h *heldCommand) leaveAfterEnd(dir string) {
 	if h.session.Err() == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), leaveLimit)
+	ctx, cancel := context.WithTimeout(client.WithHolder(context.Background(), client.HolderStopped), leaveLimit)
 	defer cancel()
 	for place, err := range h.inv.Client.Walk(ctx, dir+"/"+h.session.Name()+"-*") {
 		if err == nil {

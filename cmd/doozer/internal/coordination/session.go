@@ -120,7 +120,8 @@ func printSessions(ctx context.Context, inv *subcmd.Invocation, _ []string) erro
 // EsetVerb is "doozer eset".
 var EsetVerb = subcmd.Verb{
 	Name: "eset", Args: "<path> <rev> <session>", Min: 3, Max: 3, Compares: true, Formats: "json", Durable: true,
-	Brief: "write an ephemeral file",
+	TakesLocks: true,
+	Brief:      "write an ephemeral file",
 	Help: `Like "doozer set", but the file is deleted when the session ends. See "doozer
 session".
 

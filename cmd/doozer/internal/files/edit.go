@@ -25,8 +25,9 @@ import (
 // EditVerb is "doozer edit".
 var EditVerb = subcmd.Verb{
 	Name: "edit", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true, CleansUpOnSignal: true,
-	Force: "write an empty or broken text without asking",
-	Brief: "change a file in your editor",
+	TakesLocks: true,
+	Force:      "write an empty or broken text without asking",
+	Brief:      "change a file in your editor",
 	Help: `Opens the file in EDITOR, or else in VISUAL or vi. Writes the text by
 compare-and-set, and prints the new revision. A missing file is created.
 

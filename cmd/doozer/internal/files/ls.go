@@ -91,7 +91,7 @@ func describeFiles(
 	ctx context.Context, inv *subcmd.Invocation, glob string, at []client.ReadOption,
 ) (map[string]listEntry, error) {
 	files := make(map[string]listEntry)
-	for f, err := range inv.Client.WalkInfo(ctx, glob, at...) {
+	for f, err := range inv.Client.OneFile().WalkInfo(ctx, glob, at...) {
 		if err != nil {
 			return nil, err
 		}

@@ -141,7 +141,7 @@ bytewise within each directory.
     /config/db/port
 
 - In a glob, ? matches one character of a name, * any number, and ** also
-  matches slashes. A directory stands for all files below it.
+  matches slashes. A path stands for itself and all files below it.
 - On a terminal, /ctl appears only if you give a glob.
 `,
 	Run: findFiles,
@@ -242,7 +242,7 @@ func drawTree(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 		return err
 	}
 	var files []client.FileInfo
-	for f, err := range inv.Client.WalkInfo(ctx, t.Glob(), t.At...) {
+	for f, err := range inv.Client.OneFile().WalkInfo(ctx, t.Glob(), t.At...) {
 		if err != nil {
 			return subcmd.NameRequest("tree "+t.Path, err)
 		}

@@ -22,7 +22,7 @@ import (
 
 // TxnVerb is "doozer txn".
 var TxnVerb = subcmd.Verb{
-	Name: "txn", Args: "[step...]", Max: -1, Formats: "json", Durable: true,
+	Name: "txn", Args: "[step...]", Max: -1, Formats: "json", Durable: true, TakesLocks: true,
 	Brief: "make several changes in one transaction",
 	Help: `Applies all steps at one revision, or none, and prints the revision. Each
 argument is a step, or else each line of standard input. Blank lines and #

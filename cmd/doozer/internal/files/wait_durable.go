@@ -127,7 +127,7 @@ func awaitReport(
 			return report, err
 		}
 	}
-	ev, err := inv.AwaitChange(ctx, glob, from, isEnough)
+	ev, err := subcmd.AwaitChange(ctx, inv.Client, glob, from, isEnough)
 	return client.File{Path: ev.Path, Value: ev.Value}, err
 }
 

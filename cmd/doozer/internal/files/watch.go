@@ -35,6 +35,7 @@ var WatchVerb = subcmd.Verb{
 
     $ doozer watch /config/title -exec sh -c 'cat >title.txt'
 
+- A path stands for itself and all files below it, even if there are none yet.
 - -o json adds "event", "time" and "by" (the author) to the fields of get.
 - The watch runs until interrupted, until -t, or until the output is closed.
 - To keep watching through a power cut, give a glob that leaves out /ctl. A
@@ -45,8 +46,8 @@ var WatchVerb = subcmd.Verb{
   124 after -exec-timeout.
 - With -batch, the command gets all pending changes as JSON. DOOZER_REV is the
   last revision, and DOOZER_EVENT is "batch".
-- Exit status 4: changes may have been missed, because the history is gone, or
-  the cluster was replaced.
+- Exit status 4: changes may have been missed, because the history is gone, the
+  cluster was replaced, or your permissions for these files have changed.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var w watching

@@ -21,7 +21,7 @@ const replaceHelp = "let empty input, or broken JSON or YAML, replace the value"
 
 // PutVerb is "doozer put".
 var PutVerb = subcmd.Verb{
-	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true,
+	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true, TakesLocks: true,
 	Force: replaceHelp,
 	Brief: "write a value to a file",
 	Help: `Writes the value unconditionally, and prints the new revision. The value - means
@@ -51,16 +51,17 @@ standard input. For compare-and-set, use "doozer set".
 
 // SetVerb is "doozer set".
 var SetVerb = subcmd.Verb{
-	Name:     "set",
-	Args:     "<path> <rev>",
-	Min:      2,
-	Max:      2,
-	Compares: true,
-	Formats:  "json",
-	Durable:  true,
-	Force:    replaceHelp,
-	Brief:    "compare-and-set, from standard input",
-	Hint:     "doozer put <path> <value> writes a file without a revision",
+	Name:       "set",
+	Args:       "<path> <rev>",
+	Min:        2,
+	Max:        2,
+	Compares:   true,
+	Formats:    "json",
+	Durable:    true,
+	TakesLocks: true,
+	Force:      replaceHelp,
+	Brief:      "compare-and-set, from standard input",
+	Hint:       "doozer put <path> <value> writes a file without a revision",
 	Help: `Writes standard input to the file unless it was written or deleted after <rev>,
 and prints the new revision. With 0 the file must not exist; -1 always writes.
 Directories, TTLs and the checks of the value work as in "doozer put".
@@ -100,7 +101,7 @@ var AddVerb = subcmd.Verb{
 
 // DelVerb is "doozer del".
 var DelVerb = subcmd.Verb{
-	Name: "del", Args: "<path> <rev>", Min: 2, Max: 2, Compares: true, Durable: true,
+	Name: "del", Args: "<path> <rev>", Min: 2, Max: 2, Compares: true, Durable: true, TakesLocks: true,
 	Brief: "compare-and-delete",
 	Hint:  "doozer rm <path> deletes a file without a revision",
 	Help: `Deletes the file unless it was written or deleted after <rev>.
@@ -109,21 +110,19 @@ var DelVerb = subcmd.Verb{
 
 - With -1 it succeeds even if there is no file. "doozer rm" needs no revision.
 - A directory disappears with its last file. See also "doozer deldir".
-- Deleting /ctl/sess/<session> ends that session. Its locks pass on once their
-  holder has had time to stop: see "doozer help doc/sessions.md#end-a-session".
+- Deleting /ctl/sess/<session>, or the file by which a session holds a lock,
+  ends that session. Its locks pass on once their holder has had time to stop:
+  see "doozer help doc/sessions.md#end-a-session".
 - Exit status 5: the file was written or deleted after <rev>.
 `,
-	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		now := subcmd.NowFlag(fs)
-		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return deleteFile(ctx, inv, args[0], *inv.Rev, *now)
-		}
+	Run: func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+		return deleteFile(ctx, inv, args[0], *inv.Rev)
 	},
 }
 
 // RmVerb is "doozer rm".
 var RmVerb = subcmd.Verb{
-	Name: "rm", Args: "<path>", Min: 1, Max: 1, Durable: true,
+	Name: "rm", Args: "<path>", Min: 1, Max: 1, Durable: true, TakesLocks: true,
 	Force: "succeed if there is no such file",
 	Brief: "delete a file",
 	Hint:  "del takes a revision, and deldir a directory",
@@ -134,15 +133,10 @@ var RmVerb = subcmd.Verb{
 - To delete only an unchanged file, use "doozer del".
 - Exit status 22: no such file. 21: it is a directory; use "doozer deldir".
 `,
-	Setup: func(fs *flag.FlagSet) subcmd.Action {
-		now := subcmd.NowFlag(fs)
-		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return removeFile(ctx, inv, args, *now)
-		}
-	},
+	Run: removeFile,
 }
 
-func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string, now bool) error {
+func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	if !inv.Force {
 		switch _, rev, err := inv.Client.Stat(ctx, args[0]); {
 		case err != nil:
@@ -151,28 +145,58 @@ func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string, now 
 			return fmt.Errorf("rm %s: %w", args[0], client.ErrNoEnt)
 		}
 	}
-	return deleteFile(ctx, inv, args[0], client.Clobber, now)
+	return deleteFile(ctx, inv, args[0], client.Clobber)
 }
 
-// deleteFile deletes a file. If that is a session, now frees its locks at once.
-func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, now bool) (err error) {
-	if store.IsSession(path) && !now {
-		err = inv.RevokeSession(ctx, path, rev)
-	} else {
-		err = inv.Writer().Del(ctx, path, rev)
+// deleteFile deletes a file, and says when the locks pass on that it has taken.
+func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev int64) error {
+	if store.IsSession(path) {
+		return endSession(ctx, inv, path, rev)
 	}
-	if err == nil && store.IsSession(path) && now {
-		return inv.FreeLocks(ctx, strings.TrimPrefix(path, ctl.Sessions+"/"))
-	}
+	err := inv.Writer().Del(ctx, path, rev)
 	if errors.Is(err, client.ErrIsDir) {
 		return fmt.Errorf("%w: deldir deletes a directory", err)
+	}
+	inv.ReportLockWait([]string{path})
+	return err
+}
+
+// endSession deletes the file of a session. With -now it also frees the locks of a session that has ended before.
+func endSession(ctx context.Context, inv *subcmd.Invocation, file string, rev int64) error {
+	entries, err := readEntries(ctx, inv.Client, strings.TrimPrefix(file, ctl.Sessions+"/"))
+	if err != nil {
+		return err
+	}
+	for range subcmd.Attempts { // the deletion fails if the session sets its lock-delay at that moment
+		if err = inv.Writer().Del(ctx, file, rev); rev != client.Clobber || !errors.Is(err, client.ErrRevMismatch) {
+			break
+		}
+	}
+	inv.ReportLockWait(entries)
+	for i := 0; err == nil && inv.Now && i < len(entries); i++ {
+		err = inv.Writer().Del(ctx, entries[i], client.Clobber)
 	}
 	return err
 }
 
+// readEntries returns the files of a session in the queues of locks, as far as the user may read them. The link
+// of such a file names the session, or has a TTL while its holder has time to stop.
+func readEntries(ctx context.Context, c *client.Client, session string) (entries []string, _ error) {
+	for link, err := range c.Walk(ctx, ctl.Links+"/**") {
+		if err != nil {
+			return nil, err
+		}
+		_, hasTTL := ctl.ParseLifetime(string(link.Value))
+		if file := ctl.Linked(link.Path); ctl.LockOf(file, session) != "" && (hasTTL || string(link.Value) == session) {
+			entries = append(entries, file)
+		}
+	}
+	return entries, nil
+}
+
 // TouchVerb is "doozer touch".
 var TouchVerb = subcmd.Verb{
-	Name: "touch", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true,
+	Name: "touch", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true, TakesLocks: true,
 	Brief: "give a file a new revision",
 	Help: `Rewrites the file's value so that watchers see a change, or creates an empty
 file. Prints the new revision. A concurrent write is never undone.
@@ -198,7 +222,7 @@ func touchFile(ctx context.Context, inv *subcmd.Invocation, args []string) error
 
 // DeldirVerb is "doozer deldir".
 var DeldirVerb = subcmd.Verb{
-	Name: "deldir", Args: "<dir>", Min: 1, Max: 1, Formats: "json", Durable: true,
+	Name: "deldir", Args: "<dir>", Min: 1, Max: 1, Formats: "json", Durable: true, TakesLocks: true,
 	Force: "do not ask",
 	Brief: "delete a directory with all its files",
 	Help: `Asks, deletes all files below the directory atomically, and prints the revision.
@@ -211,6 +235,7 @@ The root and /ctl cannot be deleted.
 
 - doozer warns first if the deletion is final: it is larger than the history,
   and the node has no journal.
+- A directory with a lock that a program holds is refused, unless you add -now.
 - Without a terminal, add -f. That flag also deletes concurrently written files,
   and works while the journals' disks are full.
 - Exit status 1: you declined. 5: files changed since the prompt, and nothing

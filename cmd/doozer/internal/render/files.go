@@ -56,6 +56,10 @@ func FilesBelow(dir string) *Files {
 	return &Files{glob: dirPrefix(dir) + "**"}
 }
 
+// LoadsOnDemand reports whether the set has the files that a template asks for. It then needs only the file
+// itself for a path without wildcards.
+func (l *Files) LoadsOnDemand() bool { return l.glob == "" }
+
 // Len returns the number of files.
 func (l *Files) Len() int { return len(l.files) }
 
@@ -85,6 +89,9 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 // ReadOnce reads the files without following their changes, for a caller that never calls Next. It needs
 // no watch, so it also works at a node that has reached its limit of watches.
 func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
+	if l.LoadsOnDemand() {
+		c = c.OneFile()
+	}
 	return l.loadNeeded(func(glob string) error {
 		for {
 			files, err := l.walkFiles(ctx, c, glob)

@@ -90,6 +90,8 @@ func (r *reachLog) Handle(_ context.Context, rec slog.Record) error {
 		r.inv.OnDrain(rec.Message == clientlog.Drained)
 	case rec.Message == clientlog.Listing && r.inv.OnListing != nil:
 		r.inv.OnListing(attribute(rec, "listed") == "true")
+	case rec.Message == clientlog.OldNodes:
+		r.inv.Report("%s; waiting", attribute(rec, "err"))
 	case rec.Message == clientlog.NotRegistered:
 		r.inv.Report("the service is not listed: %s; trying again", attribute(rec, "err"))
 	default:

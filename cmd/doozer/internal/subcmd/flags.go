@@ -45,6 +45,9 @@ func (v *Verb) addFlags(fs *flag.FlagSet, inv *Invocation) {
 	if v.Durable && !v.Trial {
 		AddReasonFlag(fs, inv)
 	}
+	if v.TakesLocks {
+		fs.BoolVar(&inv.Now, "now", false, nowHelp)
+	}
 
 	if v.Formats != "" {
 		formats := strings.Split(inText+", "+v.Formats, ", ")

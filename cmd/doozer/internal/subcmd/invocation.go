@@ -54,12 +54,15 @@ type Invocation struct {
 	Local   bool          // -local
 	Durable bool          // -durable
 	Force   bool          // -f
+	Now     bool          // -now
 	Format  string        // -o
 	reason  cli.Reason    // -m
 	color   string        // -color
 	Command []string      // the child command and its arguments, for verbs such as lock
 
 	File secrets.ClientFile // -client-file, or the default
+
+	isLockWaitReported bool // see ReportLockWait
 }
 
 // NewInvocation returns an invocation with the default settings, which is not connected.
@@ -115,6 +118,10 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		return err
 	}
 	defer cli.WarnOfDroppedReason(inv.Life, inv.Errs, "doozer")
+	if v.TakesLocks {
+		inv.Life = inv.withHolder(inv.Life)
+		defer inv.reportAnyLockWait()
+	}
 	if v.CleansUpOnSignal || v.Runs {
 		life, stop := inv.Runner.HandleSignals(inv.Life, v.Runs)
 		defer stop()

@@ -117,13 +117,10 @@ func (inv *Invocation) PinRevision(ctx context.Context) (rev int64, at []client.
 }
 
 // AwaitChange waits until a file that matches a glob gets a wanted value, beginning at a revision.
-func (inv *Invocation) AwaitChange(
-	ctx context.Context,
-	glob string,
-	from int64,
-	wanted func(value string) bool,
+func AwaitChange(
+	ctx context.Context, c *client.Client, glob string, from int64, wanted func(value string) bool,
 ) (client.Event, error) {
-	w, err := inv.Client.Watch(ctx, glob, from)
+	w, err := c.Watch(ctx, glob, from)
 	if err != nil {
 		return client.Event{}, err
 	}

@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testenv"
+)
+
+// The new programs are installed before the nodes restart. So at a node of the latest release, each command
+// either works or names the step to take.
+func TestProgramsBeforeTheUpgrade(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	const secret = "the secret of the old cluster"
+	admin := []string{"DOOZER_RWSECRET=" + secret}
+	old := startNodeOf(t, released(t), admin, "old")
+	dir := t.TempDir()
+	startProgram(t, "doozer-backup", admin, "the backup", "run", "-d", dir, "-a", old.addr, "-report", report)
+	awaitBase(t, old.c)
+
+	doozer := func(env []string, line string) (out, errs string, status int) {
+		return runs(t, env, "new", "doozer", append([]string{"-a", old.addr}, strings.Fields(line)...)...)
+	}
+	works := func(env []string, line string) string {
+		t.Helper()
+		out, errs, status := doozer(env, line)
+		assert.Equal(t, 0, status, line, errs)
+		return strings.TrimSpace(out)
+	}
+	refuses := func(env []string, line string) {
+		t.Helper()
+		out, errs, status := doozer(env, line)
+		assert.T(t, status != 0 && strings.Contains(errs, "upgrade the nodes first"), line, status, out, errs)
+	}
+
+	first := works(admin, "put /app/db-host 1")
+	second := works(admin, "set /app/db-host "+first)
+	template := filepath.Join(t.TempDir(), "template")
+	assert.Equal(t, nil, os.WriteFile(template, []byte(`{{getv "/app/db-host"}}`), 0o600))
+	for _, line := range []string{
+		"get /app/db-host", "ls /app/db-host", "ls /app", "tree /app/db-host", "walk /app/**", "find /app/", "export /app",
+		"wait -r " + first + " /app/*", "template -once " + template + " " + template + ".out", "touch /app/db-host",
+		"cp /app /copy", "mv /copy /moved", "deldir -f /moved", "undo -f /moved", "rm /moved/db-host",
+		"lock /jobs/other true", "members", "status", "log /app",
+	} {
+		works(admin, line)
+	}
+	reader := []string{"DOOZER_USER=" + works(admin, "user add reader read /app/**")}
+	assert.Equal(t, "/app/db-host", works(reader, "find /app/*"))
+
+	works(admin, "rm /app/db-host")
+	_, errs, status := doozer(admin, "set /app/db-host "+second)
+	assert.Equal(t, int(client.ErrRevMismatch.Code), status, errs)
+
+	s, err := old.c.NewSession(timed(t))
+	assert.Equal(t, nil, err)
+	l, err := s.Lock(timed(t), "/jobs/lock")
+	assert.Equal(t, nil, err)
+	session := ctl.Sessions + "/" + s.Name()
+	for _, line := range []string{
+		"walk /app", "watch /app", "wait /app", "set /app/missing " + second,
+		"rm " + session, "rm " + l.Path(), "put " + l.Path() + " x", "deldir -f /jobs", "end-sessions -f 127.0.0.1",
+	} {
+		refuses(admin, line)
+	}
+	refuses(reader, "walk /app") // the node would deny an unknown verb to this user
+	assert.Equal(t, nil, l.Err())
+	works(admin, "rm -now "+session)
+	<-l.Done()
+
+	w, err := old.c.Watch(timed(t), "/app/*", 0)
+	assert.Equal(t, nil, err)
+	last := set(t, old.c, "/app/last", client.Missing, "")
+	ev, err := w.Next()
+	assert.Equal(t, []any{last, nil}, []any{ev.Rev, err})
+	durable(t, old.c, last)
+	sameAsNode(t, archive(t, dir), old, last)
+
+	// One upgraded node is enough, except for a client that may not move.
+	next := startNodeOf(t, "doozerd", admin, "new", "-a", old.addr)
+	awaitValue(t, old.c, ctl.NodeFile(next.id, ctl.Addr), next.addr)
+	assert.Equal(t, "/app/last", works(reader, "find /app"))
+	works(admin, fmt.Sprint("set /app/missing ", last))
+	_, err = old.c.Set(timed(t), "/app/other", last, nil)
+	assert.T(t, errors.Is(err, client.ErrOldNodes), err)
+}

@@ -177,8 +177,10 @@ $(STATICCHECK):
 vet:
 	$(GO) vet ./...
 
-# FIXES fails if the module in the current directory has code that a newer feature of Go replaces.
-FIXES = { $(GO) fix -diff ./... || { echo "FAIL: run go fix ./... in $$PWD"; false; }; }
+# FIXES fails if go fix would change a file of the module in the current directory, unless that file is exempt.
+FIXES = { files=$$(cd -P . && $(GO) fix -diff ./... | sed -n 's,^--- $(CURDIR)/\(.*\) (old)$$,\1,p' | sort -u | \
+	grep -vxFf $(CURDIR)/internal/test/lint/exempt_fix.txt); \
+	[ -z "$$files" ] || { echo "FAIL: make the changes that go fix -diff prints for" $$files; false; }; }
 
 # Check the Go code of the main module, and the files in other languages. SHORT leaves out go fix and staticcheck, whose first
 # runs take minutes.

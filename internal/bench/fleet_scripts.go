@@ -20,8 +20,8 @@ versions, registrations, reads, dials = dict.fromkeys(numbers, -1), [], [], []
 sys.addaudithook(lambda event, _: event == "socket.connect" and dials.append(None))
 
 class Client(doozer.AsyncClient if on_loop else doozer.Client):
-    async def _walk_and_resolve(self, glob, *args):
-        walk = await super()._walk_and_resolve(glob, *args)
+    async def _walk(self, glob, *args, **named):
+        walk = await super()._walk(glob, *args, **named)
         if glob == "` + configGlob + `":
             reads.append(self)
         return walk

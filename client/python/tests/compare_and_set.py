@@ -1,5 +1,6 @@
 """Make the writes in a JSON file, and print their results. The arguments are a node and that file. See compare_and_set_test.go."""
 
+import contextlib
 import json
 import sys
 from unittest import mock
@@ -23,13 +24,17 @@ def write(db: doozer.Client, form: str, path: str, rev: int, tree: int) -> None:
 
 
 def count_requests(db: doozer.Client) -> None:
-    """A creation, and each change with the file's own revision, takes one request."""
+    """Each compare-and-set takes one request, whether it succeeds or fails."""
     with mock.patch.object(db._nodes, "ask", wraps=db._nodes.ask) as ask:
         rev = db.set("/counted", "", rev=0)
         rev = db.set("/counted", "", rev=rev)
         rev = db.commit(doozer.put("/counted", "", rev))
-        db.delete("/counted", rev=rev)
-    assert ask.call_count == 4, ask.call_args_list
+        tree = db.delete("/counted", rev=rev)
+        with contextlib.suppress(doozer.Mismatch):
+            raise AssertionError(db.delete("/counted", rev=rev))
+        db.set("/counted", "", rev=tree)
+        db.commit(*(doozer.put(f"/many/{i}", "", tree) for i in range(20)))
+    assert ask.call_count == 7, ask.call_args_list
 
 
 with doozer.Client(sys.argv[1], timeout=60) as client, open(sys.argv[2], encoding="utf-8") as jobs:

@@ -17,7 +17,7 @@ from typing import Any, Callable
 from unittest import mock
 
 import doozer
-from doozer import _instance, _service
+from doozer import _service
 
 TABLE, URL = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8")), sys.argv[2]
 LOG = BufferingHandler(10_000)
@@ -87,8 +87,8 @@ def check_picks(db: doozer.Client) -> None:
 
 
 def check_updates(db: doozer.Client) -> None:
-    """A loop gets the latest list, each value is parsed once, and close ends the loop."""
-    with mock.patch.object(_service, "parse_instance", wraps=_instance.parse_instance) as parse, db.discover("/www") as service:
+    """A loop gets the latest list, each instance is made once, and close ends the loop."""
+    with db.discover("/www") as service:
         updates, fast = service.updates(), service.updates()
         assert next(updates) == next(fast) == [] and service.problem is None and service.age == 0
         for name, value in ("spare", '{"host":"s","priority":1}'), ("a", "a:1"), ("b", "b:1"):
@@ -96,7 +96,10 @@ def check_updates(db: doozer.Client) -> None:
             assert name in names(next(fast))
         assert [(server.name, server.standby) for server in next(updates)] == [("a", False), ("b", False), ("spare", True)]
         service.active.clear()
-        assert names(service.active) == ["a", "b"] and parse.call_count == 3
+        assert names(service.active) == ["a", "b"]
+        first = service.active[0]
+        db.set("/www/b", "b:2")
+        assert next(fast)[0] is first and next(updates)[1].port == 2
 
         db.set("/www/unusable", "0.0.0.0:1")  # the list stays the same, so no loop gets it
         db.commit(doozer.delete("/www/a"), doozer.delete("/www/b"))
@@ -108,17 +111,20 @@ def check_updates(db: doozer.Client) -> None:
     assert "closed" in str(error_of(lambda: service.instances)) and "closed" in str(error_of(service.updates))
 
 
-def check_saved_copy(db: doozer.Client, copy: str) -> None:
-    """A service starts from its saved copy while no node answers."""
-    db.set("/saved/a", "10.0.0.1:80")
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        down = doozer.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2)
+def check_saved_copy(db: doozer.Client, copy: Path, directory: str) -> None:
+    """While no node answers, a service starts from its saved copy with the same instances and picks, also if that has only raw values."""
+    with socket.create_server(("127.0.0.1", 0)) as silent, doozer.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2) as down:
         nodes: Any = db._nodes
-        with mock.patch.object(nodes, "addresses", down._nodes.addresses):  # a copy belongs to the addresses of its client
-            db.discover("/saved", save=copy).close()
-        with down, down.discover("/saved", save=copy, wait=0.05) as service:
-            assert [server.address for server in service.active] == ["10.0.0.1:80"]
-            assert "saved copy" in str(service.problem) and service.age > 0
+        # A copy belongs to the addresses of its client.
+        with mock.patch.object(nodes, "addresses", down._nodes.addresses), db.discover(directory, save=copy) as live:
+            expected = live._state
+        told = json.loads(copy.read_text(encoding="utf-8"))
+        for is_raw in False, True:
+            with mock.patch.object(_service, "read_raw", wraps=_service.read_raw) as read, down.discover(directory, copy, 0.01) as service:
+                assert service._state == expected and read.call_count == is_raw * len(told["files"]), (directory, is_raw)
+                assert "saved copy" in str(service.problem) and service.age > 0
+            raw = [{key: field for key, field in file.items() if key != "instance"} for file in told["files"]]
+            copy.write_text(json.dumps({**told, "files": raw}), encoding="utf-8")
 
 
 def check_relisting(db: doozer.Client, copy: str) -> None:
@@ -167,7 +173,8 @@ with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as 
     check_standbys(client)
     check_picks(client)
     check_updates(client)
-    check_saved_copy(client, folder + "/copy")
+    for saved in ["/values", *(f"/standbys/{i}" for i, case in enumerate(TABLE["services"]) if case["files"])]:
+        check_saved_copy(client, Path(folder, saved.replace("/", "-")), saved)
     check_relisting(client, folder + "/back")
     if "ON_LOOP" not in globals():
         check_fork(client)

@@ -62,17 +62,18 @@ def check_lost_deletion(db: doozer.Client) -> None:
 
 def check_early_expiry(db: doozer.Client, check: doozer.HealthCheck | None) -> None:
     """A registration whose session ends before its first write begins another one."""
-    ask = db._nodes.ask
+    ask, expired = db._nodes.ask, []
 
     async def expire(*args: Any, **named: Any) -> Any:
         db._nodes.ask = ask
         answer = await ask(*args, **named)
-        await ask("DELETE", "/v1/sessions/" + answer.json()["session"], timeout=60)
+        expired.append(answer.json()["session"])
+        await ask("DELETE", "/v1/sessions/" + expired[0], timeout=60)
         return answer
 
     db._nodes.ask = expire
     with db.register("/early", "a", "x", check) as registration:
-        assert registration.state == "alive" and len(registration._names) == 2
+        assert registration.state == "alive" and registration._session.name != expired[0]
 
 
 def main() -> None:

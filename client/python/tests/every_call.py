@@ -109,7 +109,7 @@ CASES: dict[str, tuple[Callable[[Trial], Any] | None, Callable[[Trial, Any], obj
     "idle Mirror.wait": (lambda t: t.db.mirror(t.file), lambda t, mirror: mirror.wait(t.change())[t.file].text == "new"),
     "idle Session.lock": (Trial.wait_in_queue, lambda t, locks: locks[0].release() or t.holds(locks[1].result())),
     "idle Session.semaphore": (Trial.wait_in_pool, lambda t, locks: locks[0].release() or (locks[1].result().held and t.count() == 2)),
-    "idle Lock.wait_lost": (lambda t: t.session().lock(t.queue), lambda _, lock: other.delete(lock.check["path"]) and lock.wait_lost()),
+    "idle Lock.wait_lost": (lambda t: t.session().lock(t.queue), lambda _, lock: other.delete(lock.check["path"], now=True) and lock.wait_lost()),
 }
 WITHOUT_REQUEST = """Client.from_file Session.wait_change Session.wait_lost Watch.close Watch.aclose
     Mirror.changes Mirror.close Mirror.get Mirror.items Mirror.keys Mirror.values Service.close Service.pick Service.updates"""

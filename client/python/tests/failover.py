@@ -74,17 +74,27 @@ def check_hung_node(urls: str) -> None:
         expect(db.get("/f/c").rev == rev)
 
 
+def fail_next_report(db: doozer.Client, error: Exception, is_sent: bool) -> list:
+    """Let the next request of a registration fail, before or after its effect. Return a list that is empty from then on."""
+    nodes, failures = db._nodes, [error]
+
+    async def ask(method: str, path: str, *args: object, **named: object) -> object:
+        if not path.startswith("/v1/instances/"):
+            return await type(nodes).ask(nodes, method, path, *args, **named)
+        del nodes.ask
+        if is_sent:
+            await nodes.ask(method, path, *args, **named)
+        raise failures.pop()
+
+    nodes.ask = ask
+    return failures
+
+
 def check_registration(db: doozer.Client) -> None:
     """After the loss of its session, a registration writes the file again, also if the first attempt fails. A later one keeps the name."""
     registration = db.register("/services/web", "2", "10.0.0.8:80")
     owner = registration._session.name
-    send = db.send
-
-    def fail_once(*_: object, **__: object) -> int:
-        db.send = send
-        raise doozer.Unavailable("a test")
-
-    db.send = fail_once
+    failures = fail_next_report(db, doozer.Unavailable("a test"), is_sent=False)
     db.delete("/ctl/sess/" + owner)
     skip(LEASE / 3)  # the next renewal notices the end
     end = time.monotonic() + 60
@@ -97,7 +107,7 @@ def check_registration(db: doozer.Client) -> None:
         except doozer.NotFound:
             pass
         time.sleep(0.05)
-    expect(db.send == send, "the first attempt failed")
+    expect(not failures, "the first attempt failed")
 
     # A restore brings back the file of an earlier process, whose session has ended.
     db.commit(doozer.put("/services/web/2", "10.0.0.7:80"), doozer.put("/ctl/link/services/web/2", "ended"))
@@ -141,17 +151,10 @@ def check_health(db: doozer.Client) -> None:
     check = doozer.HealthCheck(run, interval=0.02, timeout=0.5, failures=2)
     registration = db.register("/services/web", "3", "10.0.0.9:80", check)
     await_files("", "the disk is full")
-    send = db.send
-
-    def lose_answer(steps: list, repeatable: bool) -> int:
-        db.send = send
-        send(steps, repeatable)
-        raise doozer.OutcomeUnknown("a test")
-
-    db.send = lose_answer
+    failures = fail_next_report(db, doozer.OutcomeUnknown("a test"), is_sent=True)
     for problem[0], listed, reason in [("", "10.0.0.9:80", ""), ("hangs", "", "no result within 0.5 s"), ("", "10.0.0.9:80", "")]:
         await_files(listed, reason)
-    expect(db.send == send and not registration.replaced, "an answer was lost")
+    expect(not failures and not registration.replaced, "an answer was lost")
     db.delete("/ctl/sess/" + db.get("/ctl/link/services/web/3").text)
     problem[0] = "ill"
     await_files("", "ill")

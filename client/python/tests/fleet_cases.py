@@ -208,7 +208,7 @@ def check_watch_refused_later(node: Node, _: Path) -> None:
 
 
 def check_rights(node: Node, _: Path) -> None:
-    """Mirrors and follow ask for the notice of changed rights, and other watches do not. One node's word is enough."""
+    """All watches ask for the notice of changed rights. One node's word is enough."""
     db = doozer.Client([node.url, node.url], timeout=60)
     begin_at_first(db)  # a late probe would be the node's last request
     with db.mirror("/m/*") as mirror:
@@ -228,7 +228,7 @@ def check_rights(node: Node, _: Path) -> None:
         await_true(lambda: texts(mirror) == node.files)
 
     with db.watch("/m/*"):
-        assert "Doozer-Until" not in node.requests[-1][2]
+        assert node.requests[-1][2]["Doozer-Until"] == "rights-change"
 
     followed, count = db.follow("/m/*"), len(node.watches)
     assert next(followed).path == "/m/c"

@@ -299,7 +299,7 @@ def check_open_hedge_counts() -> None:
 
 def check_idle_reader() -> None:
     """Of a watch's beats, only those that end a problem wake its reader. The position advances with all of them."""
-    inbox, rings = Inbox(Threads(), Budget(), "/a", "1", 0, ""), []
+    inbox, rings = Inbox(Threads(), Budget(), "/a", "1", 0, {}, False), []
     inbox.bell.ring = lambda: rings.append(inbox.spec["after"])
     for position, problem in enumerate([None, None, doozer.Unavailable(""), None, None, None]):
         inbox.spec["after"] = str(position)

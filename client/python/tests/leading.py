@@ -57,9 +57,9 @@ def check_terms(threads: ThreadPoolExecutor) -> None:
         call = threads.submit(db.lead, "/terms", work, "me", LEASE, stop)
         first = terms.get(timeout=60)
         assert admin.leader("/terms") == (b"me", first.token)
-        admin.delete(first.check["path"])
+        admin.delete(first.check["path"], now=True)
         second = terms.get(timeout=60)
-        admin.delete(second.session.check["path"])
+        admin.delete(second.session.check["path"], now=True)
         third = terms.get(timeout=60)
         assert first.token < second.token < third.token and third.held and not admin.walk("/finished").files
         stop.set()
@@ -122,7 +122,7 @@ async def check_tasks() -> None:
     async with doozer.AsyncClient(URL, timeout=60) as db:
         fail_first(db, passing_errors())
         call = asyncio.create_task(db.lead("/tasks", work, lease=LEASE))
-        await db.delete((await terms.get()).check["path"])
+        await db.delete((await terms.get()).check["path"], now=True)
         term = await terms.get()
         call.cancel()
         await asyncio.wait([call])

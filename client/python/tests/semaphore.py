@@ -28,7 +28,7 @@ with doozer.Client(sys.argv[1], timeout=60) as db, ThreadPoolExecutor() as threa
     while len(db.list("/pool")) < 3:
         time.sleep(0.02)
     assert not second.wait_lost(3) and not waiter.done()  # although it is not the first of the queue
-    db.delete(second.check["path"])
+    db.delete(second.check["path"], now=True)
     assert second.wait_lost() and first.held
     assert first.token < second.token < waiter.result().token
 

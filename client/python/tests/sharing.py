@@ -74,6 +74,17 @@ def check_many(db: doozer.Client, keep: Callable) -> None:
     assert len(dials) <= 3 + (time.monotonic() - begun) / 0.2 and len(carried(db)) == 201, len(dials)
 
 
+def check_requests(db: doozer.Client, keep: Callable) -> None:
+    """The start of a watch takes one request, and mirrors send none but those of the shared stream."""
+    keep(patch.object(_watch, "ACCEPT_TIME", 600))
+    opened = keep(patch.object(db._nodes, "open", wraps=db._nodes.open))
+    mirrors = [keep(db.mirror(DIR + "/counted")) for _ in range(3)]
+    rev = admin.set(DIR + "/counted/a", "")
+    assert all(mirror.wait(rev) for mirror in mirrors) and {call.args[0] for call in opened.call_args_list} == {"/v1/watches"}
+    assert next(keep(db.watch(DIR + "/counted", rev))).rev == rev
+    assert [call.args[0] for call in opened.call_args_list].count("/v1/watch") == 1
+
+
 def check_full_stream(db: doozer.Client, keep: Callable) -> None:
     """Further watches share another stream."""
     most, _sharing.MAX_WATCHES = _sharing.MAX_WATCHES, 2
@@ -89,7 +100,7 @@ def check_slow_reader(db: doozer.Client, keep: Callable) -> None:
     inbox, value = carried(db)[0], "x" * (1 << 19)
     revs = [admin.set(DIR + "/long", value) for _ in range(8)]
     until(lambda: len(carried(db)) == 1)
-    admin.delete(lock.check["path"])
+    admin.delete(lock.check["path"], now=True)
     assert lock.wait_lost(60) and inbox.size < _inbox.MAX_UNREAD + 2 * len(value)
     assert [next(slow).rev for _ in revs] == revs
 
@@ -267,7 +278,7 @@ def check_short_history(db: doozer.Client, keep: Callable) -> None:
     until(lambda: len(set(carried(db)) - before) == 3)
     mirror.wait(admin.set(DIR + "/short", ""))
     assert lock.held
-    admin.delete(lock.check["path"])
+    admin.delete(lock.check["path"], now=True)
     assert lock.wait_lost(60)
 
 
@@ -277,7 +288,7 @@ def check_refused_route(db: doozer.Client, keep: Callable) -> None:
     db._nodes.open = lambda path, *args: real(path.replace("watches", "unknown"), *args)
     watch, lock = keep(db.watch(DIR + "/old")), keep(db.session()).lock(DIR + "/lock")
     assert admin.set(DIR + "/old", "") == next(watch).rev
-    admin.delete(lock.check["path"])
+    admin.delete(lock.check["path"], now=True)
     assert lock.wait_lost(60) and not db._sharing.is_offered
 
 
@@ -288,7 +299,7 @@ def check_lock_without_stream(db: doozer.Client, keep: Callable) -> None:
     db._nodes.open = lambda path, *args: db._runtime.sleep(3600) if path == "/v1/watches" else real(path, *args)
     keep(db.watch(DIR + "/any"))
     until(lambda: not carried(db)[0].is_live)
-    admin.delete(lock.check["path"])
+    admin.delete(lock.check["path"], now=True)
     assert lock.wait_lost(60)
 
 
@@ -326,6 +337,7 @@ logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getM
 shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_refused_route]
 shared += [check_lock_without_stream, check_lock_in_fleet]
 alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings]
+alone += [check_requests]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]
 for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):

@@ -102,7 +102,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("TLS with a plain address", lambda _: doozer.Client(URL, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)), ValueError, "not encrypted"),
     # Globs and paths
     ("a directory with a slash", lambda s: s.db.walk("/dir/"), DoozerError, "bad path"),
-    ("a future directory for mirror", lambda s: s.db.mirror("/flags").get("/flags/new"), DoozerError, "can never have '/flags/new'"),
+    ("a neighbor of a mirror's path", lambda s: s.db.mirror("/flags").get("/flags2"), DoozerError, "can never have '/flags2'"),
     ("one star for two", lambda s: s.db.mirror("/dir/*").get("/dir/sub/file"), DoozerError, "can never have"),
     ("an empty glob for walk", lambda s: s.db.walk(""), DoozerError, "all files"),
     ("an empty glob for watch", lambda s: enter(s.db.watch("")), DoozerError, "all files"),
@@ -148,13 +148,14 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("-1 for no limit", lambda s: s.session.wait_lost(-1), ValueError, "pass None"),
     # Swapped arguments, and those of a sister call
     ("a value for a path", lambda s: s.db.set("on", "/flag"), DoozerError, "slash"),
-    ("an address for a name", lambda s: s.register(name="10.0.0.1:80", value="a"), WARNING, "service, name and value"),
+    ("an address for a name", lambda s: LOG.flush() or s.register(name="10.0.0.1:80", value="a"), WARNING, "no port"),
     ("a number for a name", lambda s: s.register(name=1), TypeError, "the name of a server"),
     ("a number for a value", lambda s: s.db.set("/port", 80), TypeError, "a value is"),
     ("a dict for a value", lambda s: s.register(value={"host": "a"}), TypeError, "a value is"),
-    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "mismatch (/new)"),
+    ("a ttl for rev", lambda s: s.db.set("/new", "", 60), doozer.Mismatch, "(/new)"),
     ("a ttl for durable", lambda s: s.db.set("/ttl", "", None, 60), TypeError, "durable is True or False"),
     ("a default for rev", lambda s: s.db.get("/new", "default"), DoozerError, "rev is"),
+    ("a time for now", lambda s: s.db.delete("/new", now=5), TypeError, "now is True or False"),
     ("a timeout for local", lambda s: s.db.get("/file", None, 5), TypeError, "local is True or False"),
     ("a callback for watch", lambda s: s.db.watch("/dir/**", print), DoozerError, "rev is"),
     ("a check for save", lambda s: s.db.mirror("/dir/**", len), TypeError, "save is"),
@@ -208,7 +209,7 @@ def use_rightly(s: Scene) -> None:
         s.db.set("/ttl", "", durable=False, ttl=seconds)
     s.db.mirror("/file").wait(1, 5000)
     enter(s.db.session(3000))
-    for glob in "/dir/**", "/dir/*/*", "/**/n?ne", "/*/s*/*o*", "/dir/sub/none":
+    for glob in "/dir/**", "/dir/*/*", "/**/n?ne", "/*/s*/*o*", "/dir/sub/none", "/dir", "/":
         assert s.db.mirror(glob).get("/dir/sub/none") is None
     assert s.db.mirror("/dir/**", check=lambda view: view.get("/dir/none")).value is None
     assert s.db.discover("/services/future").active == s.db.walk("/future").files == []

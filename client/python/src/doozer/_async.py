@@ -120,9 +120,6 @@ class AsyncClient(RegisteringClient, _Closing):
         await session._begin(None, "")
         return session
 
-    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
-        return await self.send(steps, repeatable)
-
     async def _open(self, begin: Callable[[], Work[_C]]) -> _C:
         """Run begin in a task that AsyncClient.close can cancel, and return the object that it has opened."""
         self._check_open()
@@ -157,26 +154,28 @@ class AsyncClient(RegisteringClient, _Closing):
         """
         return await self._set(path, value, rev, durable, ttl)
 
-    async def delete(self, path: str, rev: int | None = None) -> int:
+    async def delete(self, path: str, rev: int | None = None, *, now: bool = False) -> int:
         """Delete a file, and return the revision of the deletion.
 
         With rev, the call raises Mismatch if the file was written or deleted after that revision. Without rev, a missing file is no error.
-        """
-        return await self._delete(path, rev)
 
-    async def commit(self, *steps: Step) -> int:
+        now says that the holder of a lock has stopped, so that its lock passes on without a wait. See Client.delete.
+        """
+        return await self._delete(path, rev, now)
+
+    async def commit(self, *steps: Step, now: bool = False) -> int:
         """Apply the steps as one transaction, and return its revision. Either all steps are applied, or none.
 
-        The functions check, put, put_persistent and delete make the steps.
+        The functions check, put, put_persistent and delete make the steps. now works as in Client.delete.
         """
-        return await self.send(steps, repeatable=False)
+        return await (self.send(steps, repeatable=False, now=now) if now else self.send(steps, repeatable=False))
 
-    async def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+    async def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None, *, now: bool = False) -> int:
         """Apply the steps as one transaction, as commit does, and return its revision.
 
         Pass repeatable=True only if it does no harm to apply the transaction twice, which can then happen when an answer is lost.
         """
-        return await self._send(steps, repeatable, timeout)
+        return await self._send(steps, repeatable, timeout, now)
 
     async def walk(self, glob: str = "/**") -> Walk:
         """Return the files that match glob, and the revision at which they were read."""

@@ -79,9 +79,6 @@ class Client(RegisteringClient):
     async def _begin_session(self) -> BaseSession:
         return self.session(persistent=True)
 
-    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
-        return self.send(steps, repeatable)
-
     def __open(self, begin: Callable[[], _C]) -> _C:
         """Call begin, and track the object that it opens for Client.close. Fail if another thread closes the client meanwhile."""
         self._check_open()
@@ -120,37 +117,44 @@ class Client(RegisteringClient):
         """
         return run_blocking(self._set(path, value, rev, durable, ttl))
 
-    def delete(self, path: str, rev: int | None = None) -> int:
+    def delete(self, path: str, rev: int | None = None, *, now: bool = False) -> int:
         """Delete a file, and return the revision of the deletion.
 
         With rev, the call raises Mismatch if the file was written or deleted after that revision. Without rev, a missing file is no error.
-        """
-        return run_blocking(self._delete(path, rev))
 
-    def commit(self, *steps: Step) -> int:
+        If the file is a session or the queue entry of a lock's holder, the call ends that session. Its locks pass on only after the holder
+        has had time to stop. If the session of that entry owns other files too, the call raises Locked with the reason LOCK_HELD. Pass
+        now=True only if you know that the holder has stopped: the file is then deleted at once, and the next holder does not wait.
+        """
+        return run_blocking(self._delete(path, rev, now))
+
+    def commit(self, *steps: Step, now: bool = False) -> int:
         """Apply the steps as one transaction, and return its revision. Either all steps are applied, or none.
 
-        The functions check, put, put_persistent and delete make the steps.
+        The functions check, put, put_persistent and delete make the steps. now works as in Client.delete.
         """
-        return self.send(steps, repeatable=False)
+        return self.send(steps, repeatable=False, now=now) if now else self.send(steps, repeatable=False)
 
-    def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+    def send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None, *, now: bool = False) -> int:
         """Apply the steps as one transaction, as commit does, and return its revision.
 
         Pass repeatable=True only if it does no harm to apply the transaction twice, which can then happen when an answer is lost.
         """
-        return run_blocking(self._send(steps, repeatable, timeout))
+        return run_blocking(self._send(steps, repeatable, timeout, now))
 
     def walk(self, glob: str = "/**") -> Walk:
-        """Return the files that match glob, and the revision at which they were read. To follow them, watch from the next revision."""
+        """Return the files that match glob, and the revision at which they were read. To follow them, watch from the next revision.
+
+        Here and in watch, follow and mirror, a path without wildcards stands for itself and all files below it.
+        """
         return run_blocking(self._walk(glob))
 
     def watch(self, glob: str = "/**", rev: int | None = None) -> Watch:
         """Return an iterator over every change of the files that match glob, from the revision rev on, or by default from now on.
 
         When a node fails, the watch continues at another node, and misses no change. It raises TooLate if no node has the next change any
-        longer, or if the cluster has recovered in a way that the watch cannot continue across. Then read the files again, or use follow,
-        which does that for you.
+        longer, if the cluster has recovered in a way that the watch cannot continue across, or if the user's permission to read these
+        files changes. Then read the files again, or use follow, which does that for you.
         """
         return self.__open(lambda: Watch(self, glob, rev))
 
@@ -210,6 +214,9 @@ class Client(RegisteringClient):
 
         With a health check, the file exists only while the service is healthy. With background, the call returns at once, even while the
         cluster is down. The registration keeps trying through outages and refusals, and its attribute problem has the latest error.
+
+        Below /services, the nodes refuse an address that no caller can connect to, such as 0.0.0.0:80, with the reason UNUSABLE. That
+        error also ends a registration in the background.
         """
         return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
@@ -443,7 +450,7 @@ class CheckedMirror(Mirror, Generic[_V_co]):
 
 
 class Service(BaseService):
-    """The live list of a service's instances. Their values are parsed as Doozer's DNS server and templates parse them.
+    """The live list of a service's instances. The nodes parse their values, as for DNS and templates.
 
     A file with an unusable value is left out, with a warning. Reads come from memory. During an outage, after close and in a forked
     process, a Service behaves as a Mirror does.

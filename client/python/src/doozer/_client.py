@@ -9,25 +9,24 @@ import numbers
 import ssl
 import weakref
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from . import _transaction
 from ._attempts import Attempts
 from ._errors import DoozerError, NotFound, error_of
 from ._inbox import Budget
 from ._nodes import Nodes
-from ._request import Answer, Query, file_url
+from ._request import NEW_RULES, Answer, Query, file_url, query_of_rules
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
 from ._slips import check_flag, check_steps, note_milliseconds
-from ._values import ANY, Value, check_glob, condition, decode, encode, glob_below, lifetime_text, value_in
+from ._values import ANY, Value, check_glob, check_rev, condition, decode, encode, lifetime_text, value_in
 from ._weak import WeakBag
 
 MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1 MiB first
 LONG_VALUE = 2048  # characters of base64 from which transaction_body copies them
 
-Step = _transaction.Step
+Step = dict[str, Any]
 
 
 class File(NamedTuple):
@@ -41,6 +40,21 @@ class File(NamedTuple):
     def text(self) -> str:
         """The value as text, without a byte order mark. Line ends stay: most editors, and echo, add one at the end."""
         return decode(self.value)
+
+
+class InstanceFile(File):
+    """A file of a service, with the fields that a node has parsed from its value. It compares equal to the plain file."""
+
+    instance: dict[str, Any]
+
+
+def file_of(path: str, value: bytes, rev: int, instance: dict[str, Any] | None) -> File:
+    """Return a file. instance is the key of that name in a node's answer or in a saved copy, if there is one."""
+    if instance is None:
+        return File(path, value, rev)
+    file = InstanceFile(path, value, rev)
+    file.instance = instance
+    return file
 
 
 class Stat(NamedTuple):
@@ -88,12 +102,16 @@ def delete(path: str, rev: int = ANY) -> Step:
     return {"op": "del", "path": path, "rev": rev}
 
 
-class NotedSteps(list[Step]):
-    """The steps of a transaction, with a note that the cluster keeps with each file that they set."""
+def _has_compare_and_set(steps: Sequence[Step]) -> bool:
+    """Return whether a step writes or deletes a file with a revision. A program can make its own steps, and the node reports wrong ones."""
+    return isinstance(steps, (list, tuple)) and any(
+        isinstance(step, dict) and step.get("op") != "check" and isinstance(step.get("rev"), int) and step["rev"] > 0 for step in steps
+    )
 
-    def __init__(self, steps: Sequence[Step], note: bytes) -> None:
-        super().__init__(steps)
-        self.note = note
+
+def _query_of_now(now: bool) -> Query:
+    check_flag("now", now)
+    return {**NEW_RULES, "now": 1} if now else {}
 
 
 def transaction_body(steps: Sequence[Step]) -> bytes:
@@ -196,50 +214,39 @@ class BaseClient:
         self._seen_changes.note(written, path, written)
         return written
 
-    async def _delete(self, path: str, rev: int | None) -> int:
-        return await self._write_file("DELETE", path, None, None, rev)
+    async def _delete(self, path: str, rev: int | None, now: bool) -> int:
+        return await self._write_file("DELETE", path, _query_of_now(now), None, rev)
 
-    async def _write_file(self, method: str, path: str, query: Query | None, body: bytes | None, rev: int | None) -> int:
-        url = file_url("/v1/files", path)
+    async def _write_file(self, method: str, path: str, query: Query, body: bytes | None, rev: int | None) -> int:
+        url, headers = file_url("/v1/files", path), None
+        if rev is not None:
+            check_rev(rev)
+            if rev > 0:
+                query = {**query, **NEW_RULES, "since": rev}
+            else:
+                headers = condition(rev)
+        answer = await self._nodes.ask(method, url, query, body, headers, self.timeout, repeatable=False)
+        return int(answer.json()["rev"])
 
-        async def write(exact: int | None) -> int:
-            answer = await self._nodes.ask(method, url, query, body, condition(exact), self.timeout, repeatable=False)
-            return int(answer.json()["rev"])
-
-        return await _transaction.compare_and_write(self._nodes, write, path, rev, self.timeout)
-
-    async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None = None) -> int:
+    async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None, now: bool) -> int:
         check_steps(steps)
         note_milliseconds("timeout", timeout)
-        limit = timeout or self.timeout
+        query = _query_of_now(now) or (NEW_RULES if _has_compare_and_set(steps) else None)
         headers = {"Content-Type": "application/json"}
-        if isinstance(steps, NotedSteps):
-            headers["Doozer-Note"] = base64.b64encode(steps.note).decode()
+        answer = await self._nodes.ask("POST", "/v1/txn", query, transaction_body(steps), headers, timeout or self.timeout, repeatable)
+        return int(answer.json()["rev"])
 
-        async def post(sent: Sequence[Step]) -> int:
-            answer = await self._nodes.ask("POST", "/v1/txn", None, transaction_body(sent), headers, limit, repeatable)
-            return int(answer.json()["rev"])
-
-        return await _transaction.commit(self._nodes, post, steps, limit)
-
-    async def _walk(self, glob: str, timeout: float | None = None) -> Walk:
-        return (await self._walk_and_resolve(glob, timeout))[0]
-
-    async def _walk_and_resolve(self, glob: str, timeout: float | None = None) -> tuple[Walk, str]:
-        """Return the files, and the glob with which to follow them. It differs from the argument if that is a directory."""
+    async def _walk(self, glob: str, timeout: float | None = None, rules: Query | None = None) -> Walk:
+        """Return the files of a glob. rules replaces the result of query_of_rules."""
         check_glob(glob)
         files: list[File] = []
-        after, rev, timeout = None, None, timeout or self.timeout
+        after, rev, rules = None, None, query_of_rules(glob) if rules is None else rules
         while True:
-            query: Query = {"glob": glob, "after": after, "rev": rev, "values": 1, "limit": MAX_WALK}
-            answer = await self._nodes.ask("GET", "/v1/walk", query, timeout=timeout)
-            if "doozer-directory" in answer.fields:
-                glob = glob_below(glob)
-                continue
-            told = answer.json()
+            query: Query = {"glob": glob, "after": after, "rev": rev, "values": 1, "limit": MAX_WALK, **rules}
+            told = (await self._nodes.ask("GET", "/v1/walk", query, timeout=timeout or self.timeout)).json()
             after, rev = told.get("next"), int(told["rev"])
             for file in told["files"]:
-                files.append(File(file["path"], value_in(file), file["rev"]))
+                files.append(file_of(file["path"], value_in(file), file["rev"], file.get("instance")))
                 self._seen_changes.note(rev, file["path"], file["rev"])
             if after is None:
-                return Walk(files, rev), glob
+                return Walk(files, rev)

@@ -50,7 +50,7 @@ class Mismatch(DoozerError):
 
 
 class TooLate(DoozerError):
-    """The node no longer has this revision. Read the files again."""
+    """The node no longer has this revision, or the user's permissions for a watch have changed. Read the files again."""
 
 
 class Denied(DoozerError):
@@ -69,11 +69,11 @@ class NoInstance(DoozerError):
 
 
 class Locked(DoozerError):
-    """Another session has the lock."""
+    """Another session has the lock. With the reason LOCK_HELD, a write was refused because it would take a lock from a running holder."""
 
 
 class Unavailable(DoozerError):
-    """No node could do it in time. Nothing was written."""
+    """No node could do it in time. Nothing was written. The reason OLD_NODES says that the request needs nodes of a newer release."""
 
 
 class OutcomeUnknown(DoozerError):
@@ -93,12 +93,13 @@ class SessionLost(DoozerError):
 _BY_STATUS = {401: Denied, 403: Denied, 404: NotFound, 410: TooLate, 412: Mismatch, 423: Locked, 503: Unavailable, 504: OutcomeUnknown}
 
 FINAL = {"PERMISSION_DENIED": 403, "RECOVERED": 410, "RIGHTS_CHANGED": 410}  # the reasons that all nodes give, with their status
+OLD_NODES = "OLD_NODES"  # the reason of a request that needs a newer release than its node runs
 OUTAGES = (Unavailable, OutcomeUnknown)  # a read that fails so can succeed later
 
 
 def error_of(status: int, code: str, detail: str, reason: str = "") -> DoozerError:
     """Return the error for an answer of a node."""
     kind = DoozerError if code == "UNKNOWN_VERB" else _BY_STATUS.get(status, DoozerError)  # not a missing file, but a missing endpoint
-    error = kind(detail, code, status)
+    error = (Unavailable if reason == OLD_NODES else kind)(detail, code, status)
     error.reason = reason
     return error

@@ -99,7 +99,7 @@ from collections.abc import Collection, Sequence
 from math import ceil, inf
 from typing import Literal, NamedTuple
 
-from ._errors import FINAL, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
+from ._errors import FINAL, OLD_NODES, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
 from ._request import Request
 from ._stream import NoAnswer
 from ._timeouts import (
@@ -146,7 +146,8 @@ class Failure(NamedTuple):
     """The outcome of an attempt that has failed.
 
     Four kinds are answers. "refused" is an ordinary error. "recorded" is an error that the cluster keeps as the result of the write.
-    "stale" says that the write's stamp is too old. "too late" says that this node's history does not reach back far enough.
+    "stale" says that the write's stamp is too old. "too late" says that only another node can serve the request: this node's history does
+    not reach back far enough, or its release is too old.
 
     Two kinds have no answer. After "not sent", the node has not received the request. After "unknown", the node may still apply it.
     """
@@ -159,7 +160,7 @@ class Failure(NamedTuple):
         """Classify an error that a node or a proxy has sent. is_recorded says that the cluster keeps it as the write's result."""
         if is_recorded or error.reason == "NOT_DURABLE":
             return cls("recorded", error)
-        is_own = isinstance(error, TooLate) and error.reason not in FINAL
+        is_own = error.reason == OLD_NODES or (isinstance(error, TooLate) and error.reason not in FINAL)
         return cls("too late" if is_own else "refused", error)
 
     @classmethod
@@ -179,7 +180,7 @@ class Failover:
         self.count = 1  # the number of node addresses that the request can try
         self.misses = 0  # the number of attempts that a proxy has answered in place of a node
         self.end = end  # the deadline of the request
-        self.too_late: dict[int, DoozerError] = {}  # the errors of the nodes whose history does not reach back far enough, by node
+        self.too_late: dict[int, DoozerError] = {}  # the errors of the kind "too late", by node
         self.late_end = inf  # until when other nodes are asked after the first entry in too_late
         self._last: DoozerError | None = None
         self._refusal: DoozerError | None = None  # the error in the latest answer, if it explains an outage
@@ -193,7 +194,7 @@ class Failover:
             return not (self._repeatable and isinstance(error, OUTAGES))
         # For a repeatable write, 404 (the session has ended) and 501 (the cluster has no journals) are final. The caller acts on them.
         if self._has_id:
-            return self._repeatable and error.status in (404, 501)
+            return self._repeatable and kind != "too late" and error.status in (404, 501)
         return isinstance(error, (NotFound, Locked)) or (kind == "refused" and not is_hedge and not isinstance(error, OUTAGES))
 
     def may_hedge_after(self, failures: Sequence[Failure]) -> bool:
@@ -226,7 +227,7 @@ class Failover:
             self.too_late[node], self._refusal = error, None
             self.late_end = min(self.late_end, now + LATE_TIME)
             if len(self.too_late) >= self.count:
-                raise next(iter(self.too_late.values()))
+                raise self._too_late_error()
         elif kind == "unknown" and not self._repeatable:
             raise OutcomeUnknown(error.detail) from error.__cause__
         else:
@@ -234,12 +235,16 @@ class Failover:
             if self._refusal and now >= self.end:
                 self._last = self._refusal  # Report the node's refusal, because it is more useful than a timeout.
 
+    def _too_late_error(self) -> DoozerError:
+        """Prefer the answer of a node that has understood the request, because the caller can act on it."""
+        return min(self.too_late.values(), key=lambda error: error.reason == OLD_NODES)
+
     def error_after(self, rounds: int) -> DoozerError:
         """Return the error for a request that has run out of attempts. rounds is how often it has tried all nodes."""
         if self._doubt is not None:
             return self._doubt
         if self.too_late and rounds >= 2:
-            return next(iter(self.too_late.values()))
+            return self._too_late_error()
         last = self._last or Unavailable("no time to ask a node")
         return OutcomeUnknown(last.detail, last.code, last.status) if self._may_be_done else last
 
@@ -451,7 +456,7 @@ class View(NamedTuple):
     open: Sequence[OpenAttempt]  # the call's open attempts, the oldest first; never empty
     order: Sequence[int]  # all nodes: the client's first node, then the others in the order of preference for a hedge
     spread: float = 0  # the seconds over which a crowd of clients should spread its reconnects
-    useless: Collection[int] = ()  # the nodes whose history does not reach back far enough for this call
+    useless: Collection[int] = ()  # the nodes that have failed this call as "too late"
 
 
 class Step(NamedTuple):

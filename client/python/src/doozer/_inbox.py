@@ -9,6 +9,7 @@ from math import inf
 from typing import Any, Optional
 
 from ._errors import DoozerError
+from ._request import Query
 from ._runtime import Runtime
 from ._sharing import Subscription, size_of
 from ._stream import Change, Event, Stream, change_in
@@ -54,19 +55,20 @@ class Budget:
 class Inbox(Subscription):
     """A bounded queue of events, from the job of a shared stream to the reader of one watch."""
 
-    def __init__(self, runtime: Runtime, budget: Budget, glob: str, after: str, seen: int, until: str) -> None:
-        super().__init__(glob, after, seen, until)
+    def __init__(self, runtime: Runtime, budget: Budget, glob: str, after: str, seen: int, rules: Query, is_copy: bool) -> None:
+        super().__init__(glob, after, seen, rules)
         self._runtime, self._scope, self._budget = runtime, runtime.scope(), budget
         self._lock = threading.RLock()  # guards _unread, size and has_ended; never held during a wait
         self._unread: deque[Delivery] = deque()
         self.size = 0  # the bytes of the unread changes
+        self.is_accepted = False  # true once the node has sent a change or a position for this watch
         self.has_ended = False  # true once no further delivery will be added
         self.end: Event | None = None  # the event with which the node has ended the watch, if it has
         self.bell = runtime.bell()  # wakes the reader after a change, a new problem, or the end; most beats do not ring it
         self._spare: list[Stream] = []  # the watch's own stream, if keep_spare has kept it; a list, so that pop gives it to only one thread
         self._is_level = False  # true once the node has sent all earlier changes, so that the watch is up to date
         # From this time on, a beat wakes the reader. Only copies of files, such as mirrors, need that, to know their age.
-        self._confirm_at = 0.0 if until else inf
+        self._confirm_at = 0.0 if is_copy else inf
         budget.inboxes.add(self)
 
     @property
@@ -152,7 +154,8 @@ class Inbox(Subscription):
 
     def _put(self, delivery: Delivery) -> None:
         """Append a delivery. If the last unread delivery has no change, merge the two, so that beats do not pile up."""
-        if self._spare and delivery[0]:
+        if delivery[0] and not self.is_accepted:
+            self.is_accepted = True
             self.close_spare()
         with self._lock:
             unread = self._unread

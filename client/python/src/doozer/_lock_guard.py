@@ -14,7 +14,7 @@ class LockGuard(Subscription):
     """Watches the file of a held lock in the shared stream. It calls lose directly, without a queue, so a slow reader cannot delay that."""
 
     def __init__(self, file: str, token: int, after: int, choice: Choice, lose: Callable[[], None]) -> None:
-        super().__init__(file, str(max(token, after)), token)
+        super().__init__(file, str(max(token, after)), token, {})
         self._choice, self._lose = choice, lose
         # The client's first node when the stream last confirmed this watch; None while no events arrive.
         self._heard_with: int | None = None

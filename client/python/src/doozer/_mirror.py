@@ -9,19 +9,20 @@ import logging
 import numbers
 import os
 import time
+from abc import ABC, abstractmethod
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from typing import Any, Callable, Literal, NamedTuple, TypeVar, Union, overload
 
 from ._attempts import Backoff
-from ._client import BaseClient, File
+from ._client import BaseClient, File, file_of
 from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable
 from ._forks import stop_inherited_job
 from ._relisting import RELISTING, is_relisting, lacks_instance
-from ._request import check_path
+from ._request import check_path, query_of_rules
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
 from ._slips import GlobGuard, check_seconds
-from ._stream import Change
+from ._stream import Change, InstanceChange
 from ._values import check_glob, check_rev, wait_limit
 from ._watch import BaseWatch
 
@@ -35,6 +36,14 @@ _T = TypeVar("_T")
 
 Check = Callable[["View"], object]
 CheckOf = Callable[["View"], Union[Literal[False], _T]]  # a mirror never has the value False
+
+
+class InstancesCheck(ABC):
+    """The check of a mirror whose files come with the fields of their instances. See InstanceFile."""
+
+    @abstractmethod
+    def __call__(self, view: View) -> object:
+        """Return the value of the mirror."""
 
 
 class Difference(NamedTuple):
@@ -147,7 +156,8 @@ class BaseMirror:
         check_seconds("wait", wait)
 
         self._client, self._glob, self._parse = client, glob, check
-        self._files_glob = glob  # the glob to send to a node; it differs once a node has said that glob is a directory
+        self._has_instances = isinstance(check, InstancesCheck)
+        self._rules = query_of_rules(glob, self._has_instances)
         self._guard = GlobGuard(glob)
         self._saved_as = None if save is None else resolve_path(save)
         self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
@@ -187,7 +197,7 @@ class BaseMirror:
         except BaseException as why:
             if self._watch is not None:
                 self._watch._drop()
-                await self._client._sharing.settle()
+            await self._client._sharing.settle()
             if isinstance(why, Denied) and self._saver is not None:
                 await self._saver.discard(why.cluster)
             raise
@@ -288,12 +298,11 @@ class BaseMirror:
     async def _load(self, timeout: float | None = None) -> None:
         """Read all files, and begin a watch from there. Only with that watch the mirror is live."""
         begun = time.time()
-        walk, glob = await self._client._walk_and_resolve(self._files_glob, timeout)
-        if glob != self._files_glob:
-            self._files_glob, self._guard = glob, GlobGuard(glob)
+        walk = await self._client._walk(self._glob, timeout, self._rules)
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
-        shown = self._view  # unchanged files keep their objects, and their memory
-        view = _view_of((shown[file.path] if shown.get(file.path) == file else file for file in walk.files), walk.rev, cluster)
+        shown = self._view  # Unchanged files keep their objects, and their memory. Those of a saved copy may lack the node's fields.
+        files = walk.files if self._has_instances else (shown[file.path] if shown.get(file.path) == file else file for file in walk.files)
+        view = _view_of(files, walk.rev, cluster)
         await self._check_relisting(view, timeout)
         if self._has_other_rights and any(path in self._latest and path not in view for path in shown):
             self._withdraw_copy()
@@ -320,10 +329,11 @@ class BaseMirror:
             self._saver.withdraw()
 
     async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
-        watch = self._watch = BaseWatch(self._client, self._files_glob, rev + 1, rev, self._backoff)
+        watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
+        watch._rules = self._rules
         if self._end is None:  # otherwise close did not see the watch
             try:
-                await watch._begin(timeout)
+                await watch._begin_after(rev, timeout)
             except BaseException:
                 self._watch = None
                 raise
@@ -633,4 +643,6 @@ def _place(path: str) -> str:
 
 
 def _file_after(change: Change) -> File | None:
-    return None if change.value is None else File(change.path, change.value, change.rev)
+    if change.value is None:
+        return None
+    return file_of(change.path, change.value, change.rev, change.instance if isinstance(change, InstanceChange) else None)

@@ -23,13 +23,13 @@ from . import _attempt_rules as rules
 from ._attempts import Attempts, Backoff
 from ._choice import Choice
 from ._client_file import ClientFile, Content
-from ._errors import OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
+from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
 from ._http import Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Lane, Pool
 from ._race import Race
-from ._request import STAMP_PATH, Answer, Query, Request, error_in, name_user, target_of
+from ._request import STAMP_PATH, Answer, Query, Request, error_in, name_user, old_node_error, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
 from ._slips import check_tls
 from ._stamps import MAX_FAILURES, STAMP, Stamps, StampSearch
@@ -510,7 +510,12 @@ class Nodes:
                 if rounds or turn:
                     self.choice.begin_with(node)
                 return outcome
-            failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
+            try:
+                failover.note([(node, failure) for node, failure in outcomes if isinstance(failure, Failure)], time.monotonic())
+            except Unavailable as why:
+                if why.reason == OLD_NODES:  # Other outages take the whole timeout, so programs retry them without a pause of their own.
+                    await attempts.abandoned.wait(max(0.0, min(REDIAL_PAUSE, failover.end - time.monotonic())))
+                raise
             if request.poll_time and request.can_be_hedged:
                 request = request.as_hedge()  # otherwise the next silent node would look like a long poll
         self._note_failed_round(request, attempts, begun)
@@ -700,9 +705,12 @@ class Nodes:
                 self.choice.lateness.note_latency(is_write, pool.answered_at - sent, pool.answered_at)
             if answer.status // 100 != 2 and not (answer.status == 400 and request.reroute and request.path != STAMP_PATH):
                 error = error_in(answer, await answer.read(MAX_REFUSAL), node.url, request.path)
+                is_free = answer.frees_connection()
+                if request.is_too_new_for(error):
+                    error = old_node_error(node.url)
+                    is_free &= not self.choice.has_one_address  # behind a load balancer, the next connection may reach a newer node
                 error._path = request.path_of(error)
                 name_user(error, request.secret)
-                is_free = answer.frees_connection()
                 attempts.unanswered -= not isinstance(error, OutcomeUnknown)
                 if request.has_id and error.reason == "STALE_STAMP":
                     self._stamps.note(told.get(STAMP, ""))

@@ -1,4 +1,4 @@
-"""Registrations: files that exist while their program runs, and while it is healthy."""
+"""Registrations: the library reports that an instance exists and how its check went, and the nodes list it or not."""
 
 from __future__ import annotations
 
@@ -8,33 +8,24 @@ import os
 import random
 import time
 from abc import ABC, abstractmethod
-from collections import deque
-from collections.abc import Sequence
+from typing import Any
+from urllib.parse import quote
 
 from ._attempts import Backoff
-from ._client import BaseClient, File, NotedSteps, Step, check, delete, put
-from ._errors import OUTAGES, Denied, DoozerError, Mismatch, NotFound, SessionLost, TooLate, error_of
+from ._client import BaseClient
+from ._errors import OLD_NODES, OUTAGES, DoozerError, NotFound, SessionLost, TooLate, error_of
 from ._health import HealthCheck, Monitor
-from ._instance import SERVICES, directory_of, has_port, why_left_out
+from ._instance import SERVICES, directory_of
 from ._leftovers import note_holder
-from ._request import check_path
+from ._request import NEW_RULES, Query, check_path, file_url
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
-from ._slips import check_seconds, warn_once
+from ._slips import check_seconds
 from ._timeouts import RECONNECT_PAUSE
-from ._values import ANY, MISSING
-from ._watch import BaseWatch
+from ._values import value_in
+from ._watch import BaseWatch, watch_file
 
 log = logging.getLogger(__package__)
-
-LINKS = "/ctl/link"  # LINKS + path holds the name of the session that owns the file at path
-UNHEALTHY = "/ctl/unhealthy"  # UNHEALTHY + path holds the reason why the server at path is not listed
-DRAINED = "/ctl/drained"  # DRAINED + path is the drain mark, which takes the server at path out of rotation. See internal/meta/services/drain.go
-# A registration confirms its drain mark by a reason under UNHEALTHY that begins with these words.
-DRAINED_WORDS = "drained: out of rotation"
-MARK_INTERVAL = 2.0  # seconds between two reads of a drain mark, which can expire
-CHECK_MARK = b"health-check:"  # the start of the note in each transaction of a registration that has a health check or is drained
-MAX_NOTED_VALUE = 512  # the longest registered value, in bytes, that the note includes while the server is not listed
 
 
 def service_path(service: str, name: str) -> str:
@@ -50,13 +41,13 @@ def service_path(service: str, name: str) -> str:
     return service.rstrip("/") + "/" + name
 
 
-def _hides_mark(why: DoozerError) -> bool:
-    """Return whether an error can mean that the registered path cannot have a drain mark."""
-    return why.code in ("BAD_PATH", "ISDIR", "NOTDIR")
+def _is_unusable(why: DoozerError | None) -> bool:
+    """Return whether a node has refused the address itself, so that no later report can succeed."""
+    return why is not None and why.reason == "UNUSABLE"
 
 
 class RegisteringClient(BaseClient, ABC):
-    """A client with the methods that a registration needs."""
+    """A client with the method that a registration needs."""
 
     @abstractmethod
     async def _begin_session(self) -> BaseSession:
@@ -64,10 +55,6 @@ class RegisteringClient(BaseClient, ABC):
 
         Client calls its public method session for that, which a subclass may override.
         """
-
-    @abstractmethod
-    async def _transact(self, steps: Sequence[Step], repeatable: bool) -> int:
-        """Send a registration's transaction through the public method send, which a subclass may override."""
 
 
 class BaseRegistration:
@@ -79,19 +66,20 @@ class BaseRegistration:
         self.problem: DoozerError | None = None  # the error of the latest attempt to write or keep the file, if it has failed
         self._runtime = client._runtime
         self._process, self._scope = os.getpid(), self._runtime.scope()
-        self._names: deque[str] = deque(maxlen=16)  # the names of this registration's latest sessions, any of which may own the file
         self._session: BaseSession | None = None
-        self._written: tuple[str, bytes] | None = None  # the path and the content of the file as last written or read; None if unknown
-        self._rev = 0  # a revision at which _written was true; 0 before the first write
-        self._is_listed = False  # true if the latest successful write has listed the server, and _unlist_by_session has not run since
+        self._rev = 0  # the revision of the latest answer; 0 before the first one
+        self._reported: str | None = None  # the failure of the health check in the latest answered report, or None
+        self._due = 0.0  # when to repeat the report even though the check has the same result, by time.monotonic
+        self._is_listed = False  # true if the latest answer has listed the server, and _unlist_by_session has not run since
+        self._is_drained = False  # true if the latest answer says that an operator has taken the server out of rotation
+        self._warning = ""  # the node's latest warning, which is logged once
+        self._watched = ""  # the file whose change calls for another report
+        self._changed_rev = 0  # the revision of the latest change that the watcher has seen
         self._watcher: tuple[Job, BaseWatch] | None = None
         self._closed = Flag(self._runtime)
         self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
-        self._is_marked = False  # true if the drain mark exists: the file by which an operator takes this server out of rotation
-        self._is_mark_hidden = False  # true if Doozer has refused the latest read of the drain mark, so that _is_marked may be stale
-        self._mark_due = 0.0  # when to read the drain mark again, while the server is drained
 
     @property
     def state(self) -> SessionState:
@@ -112,16 +100,12 @@ class BaseRegistration:
         """Check the arguments, and start the job that keeps the file. Unless background is true, write the file first."""
         if health is not None and not isinstance(health, HealthCheck):
             raise TypeError(f"check is a HealthCheck, as in HealthCheck.http(url), not {type(health).__name__}")
-        if why := why_left_out(self.path, self.value):
-            log.warning("DNS, templates and Prometheus leave %s out: %s", self.path, why)
-        elif self.path.startswith(SERVICES) and has_port(self.path.rpartition("/")[2].encode()) and not has_port(self.value):
-            warn_once(f"the name of {self.path} has a port, and its value has none: the arguments are service, name and value")
         await note_holder(self, self._runtime)
         try:
             if health is not None:
                 self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
             if not background:
-                await self._write_first()
+                await self._report_first()
             self._keeper = self._runtime.spawn(self._keep(), "doozer-registration")
         except BaseException:
             await self._runtime.finish(self._end())
@@ -132,128 +116,60 @@ class BaseRegistration:
         return [f"the registration {self.path}"] if self._rev and not self._closed.is_set else []
 
     def _note_entered(self) -> None:
-        if self._closed.is_set and not self.replaced:
+        if self._closed.is_set and not self.replaced and not _is_unusable(self.problem):
             raise DoozerError(f"the registration {self.path} is closed, and a with statement does not list it again: call register each time")
 
-    def _wanted(self) -> tuple[str, bytes]:
-        """Return the path and the content of the file that should exist: the server's own file, or the reason why it is not listed."""
-        reason = None if self._monitor is None else self._monitor.reason
-        if self._is_marked:
-            reason = DRAINED_WORDS if reason is None else f"{DRAINED_WORDS}; {reason}"
-        return (self.path, self.value) if reason is None else (UNHEALTHY + self.path, reason.encode())
+    @property
+    def _failure(self) -> str | None:
+        """Why the health check fails, or None."""
+        return None if self._monitor is None else self._monitor.reason
 
-    async def _write_first(self) -> None:
-        """Write the file for the first time, with retries until the client's timeout.
-
-        Under overload the session can expire before the write, and an existing drain mark makes the first attempt fail.
-        """
+    async def _report_first(self) -> None:
+        """Send the first report, with retries until the client's timeout, because under overload the session can expire before it."""
         end = time.monotonic() + self.client.timeout
         while not self._rev and not self._closed.is_set:
             try:
-                await self._write()
-            except (SessionLost, Mismatch):
+                await self._report()
+            except SessionLost:
                 if time.monotonic() >= end:
                     raise
 
-    async def _write(self, *checks: Step) -> None:
-        """Write the file that _wanted names, and delete its counterpart. Begin a session if there is none."""
+    async def _report(self) -> None:
+        """Tell a node that the instance exists, and how its check went. Begin a session if there is none."""
+        self._due = 0.0  # A report that fails may have had an effect, so it is repeated.
         session = self._session
         if session is None or session.state == "ended":
+            await self._stop_watcher()  # The cluster may have been replaced by one with other revisions.
             if session is not None:
                 await session._close()  # The session has ended, but its background job still has to stop.
             session = self._session = await self.client._begin_session()
-            self._names.append(session.name)
         if self._closed.is_set:  # Another thread has closed the registration, perhaps before this session existed.
             return
 
-        if not self._is_mark_hidden:
-            try:
-                return await self._send(session, [*checks, check(DRAINED + self.path, ANY if self._is_marked else MISSING)], not checks)
-            except DoozerError as why:
-                # A denial of the write without the check names the registered file, and not its mark.
-                if not (isinstance(why, Denied) or _hides_mark(why)):
-                    raise
-        await self._send(session, checks, not checks)
-
-    async def _send(self, session: BaseSession, checks: Sequence[Step], repeatable: bool) -> None:
-        """Send one write of the wanted file, on the condition that the checks pass."""
-        path, content = wanted = self._wanted()
-        has_note = self._monitor is not None or self._is_marked
-        if not has_note and not checks:
-            self._note_written(await session._set(path, content), wanted)
-            return
-        other = self.path if path != self.path else UNHEALTHY + self.path
-        steps = [*checks, session.check, put(path, content), put(LINKS + path, session.name), delete(other)]
-        if has_note:
-            with_value = path != self.path and len(self.value) <= MAX_NOTED_VALUE
-            steps = NotedSteps(steps, CHECK_MARK + (self.value if with_value else b""))
+        url, failure = file_url("/v1/instances", self.path), self._failure
+        check = None if self._monitor is None else "passing" if failure is None else "failing"
+        query: Query = {"session": session.name, "check": check, "since": self._rev or None, "keep": 1 if self._rev else None, **NEW_RULES}
+        headers = None if failure is None else {"Doozer-Check-Output": quote(failure, safe="")}
         try:
-            self._note_written(await self.client._transact(steps, repeatable), wanted)
-        except Mismatch:
-            await session._renew()  # A check has failed. The renewal finds out whether the cluster has ended the session.
-            await self._read_mark()
+            answer = await self.client._nodes.ask("PUT", url, query, self.value, headers, self.client.timeout)
+        except NotFound as why:
+            await session._check_lost(why)
             raise
+        self._reported = failure
+        self._note_answer(answer.json())
 
-    def _note_written(self, rev: int, file: tuple[str, bytes]) -> None:
-        self._rev, self._written, self._is_listed = rev, file, file[0] == self.path
+    def _note_answer(self, told: dict[str, Any]) -> None:
+        self._rev, self._is_listed, self._watched = told["rev"], told.get("listed", False), told["watch"]
+        self._due = time.monotonic() + told.get("again_ms", math.inf) / 1000
+        if "value" in told or "base64" in told:  # The program has written the file itself.
+            self.value = value_in(told)
 
-    async def _read_mark(self) -> None:
-        """Read the drain mark, to learn whether an operator has taken the server out of rotation."""
-        self._mark_due = time.monotonic() + MARK_INTERVAL
-        try:
-            is_marked = await self._read(DRAINED + self.path) is not None
-        except DoozerError as why:
-            if not _hides_mark(why):
-                raise
-            self._is_mark_hidden = True
-            return
-        if is_marked and not self._is_marked:
+        is_drained, warning = told["state"] == "drained", told.get("warning", "")
+        if is_drained and not self._is_drained:
             log.warning("%s is drained, so it is not listed", self.path)
-        self._is_marked, self._is_mark_hidden = is_marked, False
-
-    async def _repair(self) -> None:
-        """Read the server's file and its counterpart under UNHEALTHY, and write the wanted file if it is missing or wrong.
-
-        End the registration if another program has registered under the same name.
-        """
-        rev = (await self.client._walk(self.path)).rev
-        await self._read_mark()  # Read the drain mark after rev. A later drain rewrites the file, so the watch from rev on reports it.
-        unchanged = []
-        for path in (self.path, UNHEALTHY + self.path):
-            file, owner = await self._read(path), await self._read(LINKS + path)
-            unchanged += [check(place, MISSING if found is None else found.rev) for place, found in ((LINKS + path, owner), (path, file))]
-            if file is None:
-                continue
-            # A file that no session owns can be a copy of this registration's file, as from a backup. Then its value decides.
-            is_own = owner.text in self._names if owner else path != self.path or file.value == self.value
-            if not is_own and owner and await self._is_predecessor(owner):
-                break
-            if not is_own:
-                log.warning("another program has registered as %s, so this registration ends", self.path)
-                self.replaced = True
-                self._closed.set()
-                return
-            if self._is_marked and path == self.path:
-                self.value = file.value  # The program may have written a new value itself. Restore that value after the drain.
-            wanted = self._wanted()
-            # The value of the server's own file is not compared, because the program may write a new one.
-            is_right = path == wanted[0] and (path == self.path or file.value == wanted[1])
-            if is_right and owner and owner.text == self._names[-1] and not self._lacks_session:
-                self._note_written(rev, wanted)
-                return
-            break
-        await self._write(*unchanged)
-
-    async def _is_predecessor(self, owner: File) -> bool:
-        """Tell whether another program's link is one that a forced quorum or a restore has brought back: see doc/dev/libraries.md."""
-        has_ttl = owner.text.startswith("for ")
-        return owner.rev < self._rev or (not has_ttl and await self._read("/ctl/sess/" + owner.text) is None)
-
-    async def _read(self, path: str) -> File | None:
-        try:
-            return await self.client._get(path)
-        except NotFound:
-            return None
+        if warning and warning != self._warning:
+            log.warning("some callers leave %s out: %s", self.path, warning)
+        self._is_drained, self._warning = is_drained, warning or self._warning
 
     async def _keep(self) -> None:
         backoff = Backoff(0.5, 4.0, 0.5)
@@ -262,51 +178,65 @@ class BaseRegistration:
             try:
                 await self._update()
             except DoozerError as why:
-                if type(why) is not type(self.problem) and not self._closed.is_set:
-                    log.warning("%s may not be registered: %s", self.path, why)
-                self.problem = why
-                if not isinstance(why, (SessionLost, Mismatch, *OUTAGES)):
-                    await self._unlist_by_session()
+                await self._note_problem(why)
                 await self._closed.wait(backoff.next_pause())
             else:
                 self.problem = None
                 backoff.reset()
                 if not self._closed.is_set:
-                    await self._wake.wait(1.0)
+                    await self._wake.wait(max(0.0, min(1.0, self._due - time.monotonic())))
         await self._runtime.finish(self._end())
 
+    async def _note_problem(self, why: DoozerError) -> None:
+        if why.reason == "REPLACED":
+            log.warning("another program has registered as %s, so this registration ends", self.path)
+            self.problem, self.replaced = None, True
+            self._closed.set()
+            return
+        before, self.problem = self.problem, why
+        if _is_unusable(why):
+            log.warning("the registration %s ends: %s", self.path, why)
+            self._closed.set()
+            return
+        is_known = before is not None and type(why) is type(before) and (why.reason == OLD_NODES) == (before.reason == OLD_NODES)
+        if not is_known and not self._closed.is_set:
+            log.warning("%s may not be registered: %s", self.path, why)
+        is_refusal = why.reason == OLD_NODES or not isinstance(why, (SessionLost, *OUTAGES))
+        if is_refusal and (self._failure is not None or why.reason == "NOT_UNLISTED"):
+            await self._unlist_by_session()
+
     async def _unlist_by_session(self) -> None:
-        """End the session of a listed server that is unhealthy or drained. That deletes its file, although the nodes refuse its writes."""
-        if self._is_listed and self._wanted()[0] != self.path and self._session is not None:
+        """End the session of a listed server that is unhealthy or drained. That deletes its file, although the nodes refuse its reports."""
+        if self._is_listed and self._session is not None:
             self._is_listed = False
             await self._runtime.finish(self._session._close())
 
     async def _update(self) -> None:
-        """Ensure that the wanted file exists and is watched.
-
-        If nothing has changed, this sends no request, unless the server is drained.
-        """
+        """Send a report if one is due, and watch the file that its answer names."""
         if self._session is not None and self._session.state == "in doubt" and (problem := self._session._problem):
             raise problem.with_traceback(None)
-        if self._is_marked and time.monotonic() >= self._mark_due:
-            await self._read_mark()
-        if self._lacks_session or self._written != self._wanted():
+        if self._watcher is not None and self._watcher[1]._closed:  # The watch has ended, so the file may have changed.
+            self._due = 0.0
             await self._stop_watcher()
-            self._written = None
-            await (self._repair() if self._rev else self._write_first())
-        if self._watcher is None and self._written is not None:
-            watch = BaseWatch(self.client, self._written[0], self._rev + 1)
-            watch._skip_check(self._rev)
-            self._watcher = self._runtime.spawn(self._await_change(watch), "doozer-registration-watch"), watch
+        if self._lacks_session or self._failure != self._reported or self._changed_rev > self._rev or time.monotonic() >= self._due:
+            await (self._report() if self._rev else self._report_first())
+        if self._watcher is not None and self._watcher[1]._glob != self._watched:
+            await self._stop_watcher()
+        if self._watcher is None and not self._closed.is_set:
+            watch = watch_file(self.client, self._watched, self._rev)
+            self._watcher = self._runtime.spawn(self._note_changes(watch), "doozer-registration-watch"), watch
 
-    async def _await_change(self, watch: BaseWatch) -> None:
-        """Wait until the file has changed or may have changed, and then wake the job that repairs it.
+    async def _note_changes(self, watch: BaseWatch) -> None:
+        """Wake the job that reports after each change of the file, and at the end of the watch.
 
         If this watch has its own connection and loses it, the watch reconnects only when the session's renewals work.
         """
         stopped = watch._attempts.abandoned
         try:
-            while not stopped.is_set and await watch._advance() is None:
+            while not stopped.is_set:
+                if (change := await watch._advance()) is not None and not stopped.is_set:
+                    self._changed_rev = change.rev
+                    self._wake.set()
                 while watch._is_lost and not await stopped.wait(random.uniform(*RECONNECT_PAUSE)):
                     if self._session is not None and self._session._problem is None:
                         break
@@ -314,21 +244,21 @@ class BaseRegistration:
             await stopped.wait(random.random() if isinstance(why, TooLate) else RECONNECT_PAUSE[1])
         finally:
             watch._drop()
-        if not stopped.is_set:
-            self._written = None
-            self._wake.set()
+        watch._closed = True
+        self._wake.set()
 
     async def _stop_watcher(self) -> None:
         watcher, self._watcher = self._watcher, None
         if watcher is not None:
             watcher[1]._interrupt()
             await watcher[0].stop()
+        self._changed_rev = 0
         await self.client._sharing.settle()
 
     async def _end(self) -> None:
         """Stop the background jobs, and end the session.
 
-        Each write depends on the session, so a write that is still under way cannot list the server again.
+        Each report depends on the session, so a report that is still under way cannot list the server again.
         """
         # Setting _wake makes the keeper's thread call _end too. The lock lets the first caller end the session, within that caller's time
         # limit.

@@ -6,7 +6,8 @@ from collections.abc import Container, Iterable
 
 from ._client import BaseClient, File
 from ._errors import Denied, NotFound
-from ._instance import SERVICES, has_port
+from ._instance import SERVICES
+from ._raw_instance import has_port
 
 RELISTING = "the cluster was just restored or recovered, and servers are still registering again"
 

@@ -12,12 +12,12 @@ from functools import cached_property
 from typing import Any, Callable, Union
 from urllib.parse import quote, urlencode, urlsplit
 
-from ._errors import Denied, DoozerError, Unavailable, error_of
+from ._errors import OLD_NODES, Denied, DoozerError, Unavailable, error_of
 from ._http import Response
 from ._pool import Lane, Pool
 from ._stream import NoAnswer
 from ._timeouts import CONNECT_TIMEOUT, MAX_OVERTIME, REACH_TIME
-from ._values import user_of
+from ._values import has_wildcard, user_of
 
 Query = Mapping[str, Union[str, int, None]]
 
@@ -25,7 +25,13 @@ STAMP_PATH = "/v1/stamp"
 WATCHES = "/v1/watches"
 CHECK = "Doozer-Check"  # With this header, a node only checks a watch, and sends no events.
 AT_ONCE = {"Prefer": "wait=0"}  # With this header, a request for a lock joins the lock's queue, and is answered at once.
+UNTIL = "rights-change"  # Each watch ends when the user's permissions change. Nodes of 1.11.0 do that only on request.
+AS_HOLDER = {"Doozer-Holder": "self"}  # This header marks a session's own requests, after which its locks pass on without a wait.
+# A node of 1.11.0 refuses this parameter. So it goes with exactly those requests to which such a node would give a wrong result.
+NEW_RULES: Query = {"api": 2}
 
+# matches the refusal of a node of 1.11.0, which names any one of the parameters that it does not know.
+_NEW_PARAMETER = re.compile('unknown parameter "(api|instances|now|since)"')
 # matches an ETag with a revision, such as "7" or W/"7-gzip", but not the tags of other web servers.
 _TAG = re.compile(r'(?:W/)?"?([0-9]+)(?:[-;:+]+[a-z]+)?"?')
 _ERROR_NAME = re.compile("UNKNOWN_VERB|READONLY|TOO_LATE|REV_MISMATCH|BAD_PATH|MISSING_ARG|RANGE|NOTDIR|ISDIR|NOENT|OTHER")
@@ -37,7 +43,7 @@ _CHANGED = (203, 206, 226)  # the statuses which say that the body is transforme
 # Each entry has a key that a node's JSON answer always contains, then the path prefixes and the methods for which that holds. None means
 # any method.
 _KEYS = (
-    ("rev", ("/v1/files", "/v1/txn", "/v1/walk"), None),
+    ("rev", ("/v1/files", "/v1/txn", "/v1/walk", "/v1/instances/"), None),
     ("lease_ms", ("/v1/sessions",), ("POST", "PUT")),
     ("held", ("/v1/locks/", "/v1/elections/"), ("POST",)),
     ("leader", ("/v1/elections/",), ("GET",)),
@@ -173,7 +179,7 @@ class Request:
         """Whether it is safe to send the request to several nodes at the same time."""
         if not self.is_write:
             return not self.waits or self.path.startswith("/v1/elections/")
-        return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith("/v1/sessions/")))
+        return self.has_id or (self.repeatable and ("stamp" in self.query or self.path.startswith(("/v1/sessions/", "/v1/instances/"))))
 
     @property
     def poll_time(self) -> float:
@@ -209,6 +215,10 @@ class Request:
         if answer.status in _CHANGED and not (answer.status == 206 and self._has_header("range")):
             raise NoAnswer(f"the status {answer.status} says that the answer is changed or partial")
 
+    def is_too_new_for(self, refusal: DoozerError) -> bool:
+        """Return whether a refusal shows that the node runs a release which lacks the rules that this request relies on."""
+        return "api" in self.query and (refusal.code == "UNKNOWN_VERB" or (refusal.status == 400 and bool(_NEW_PARAMETER.match(refusal.detail))))
+
     def _has_header(self, name: str) -> bool:
         return name in map(str.lower, self.headers)
 
@@ -219,7 +229,7 @@ class Request:
                 return str(json.loads(self.body or b"")["steps"][int(step[1]) - 1]["path"])
             except (ValueError, LookupError, TypeError):  # A program can send any body through Client.nodes.
                 return ""
-        route = re.match("/v1/(files|locks|elections)", self.path)
+        route = re.match("/v1/(files|locks|elections|instances)", self.path)
         if isinstance(error, Denied) and self.path.startswith("/v1/sessions"):
             return "a session"
         if isinstance(error, Denied) and not route:
@@ -275,6 +285,11 @@ def error_in(answer: Response, body: bytes, url: str, path: str) -> DoozerError:
     return (Denied if answer.status in (401, 403) else DoozerError)(detail, "OTHER", answer.status)
 
 
+def old_node_error(url: str) -> DoozerError:
+    """Return the error for a node that is too old for a request."""
+    return error_of(501, "OTHER", f"{url} runs a release before 1.12.0: upgrade the nodes first, and then the libraries", OLD_NODES)
+
+
 def name_user(error: DoozerError, secret: str | None) -> None:
     """Add the user's name to a denial, and remove the node's advice about the cluster's secret.
 
@@ -288,6 +303,13 @@ def name_user(error: DoozerError, secret: str | None) -> None:
     if error.status == 401 and "secret of the cluster" in error.detail:
         error.detail = "permission denied; the cluster does not know this secret, which may have been removed or replaced"
         error.args = error.detail, *error.args[1:]
+
+
+def query_of_rules(glob: str, instances: bool = False) -> Query:
+    """Return the further parameters of a walk or a watch. A glob without wildcards stands for a path and all files below it."""
+    if instances:
+        return {**NEW_RULES, "instances": 1}
+    return {} if has_wildcard(glob) else NEW_RULES
 
 
 def file_url(prefix: str, path: str) -> str:

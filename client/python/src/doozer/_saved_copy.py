@@ -15,7 +15,7 @@ from collections.abc import Collection
 from datetime import datetime
 from typing import Any, Callable, NamedTuple, Union
 
-from ._client import BaseClient, File
+from ._client import BaseClient, File, InstanceFile, file_of
 from ._errors import Denied, NotFound
 from ._runtime import Flag, Job
 
@@ -234,7 +234,8 @@ def _file_text(file: File) -> bytes:
         value = {"value": file.value.decode()}
     except UnicodeDecodeError:
         value = {"base64": base64.b64encode(file.value).decode()}
-    return json.dumps({"path": file.path, "rev": file.rev, **value}, separators=(",", ":")).encode()
+    instance = {"instance": file.instance} if isinstance(file, InstanceFile) else {}
+    return json.dumps({"path": file.path, "rev": file.rev, **value, **instance}, separators=(",", ":")).encode()
 
 
 def _parse(told: dict[str, Any], owner: Owner, cluster: str) -> Saved:
@@ -258,7 +259,8 @@ def _parse(told: dict[str, Any], owner: Owner, cluster: str) -> Saved:
 def _parse_file(told: dict[str, Any]) -> File:
     if not told["path"].startswith("/") or not isinstance(told["rev"], int):
         raise TypeError("no path, or no revision")
-    return File(told["path"], base64.b64decode(told["base64"], validate=True) if "base64" in told else told["value"].encode(), told["rev"])
+    value = base64.b64decode(told["base64"], validate=True) if "base64" in told else told["value"].encode()
+    return file_of(told["path"], value, told["rev"], told.get("instance"))
 
 
 class Saver:

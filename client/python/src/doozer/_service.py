@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import bisect
 import contextlib
-import itertools
 import random
 from collections.abc import Callable, Iterable
-from dataclasses import replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from ._client import File
+from ._client import File, InstanceFile
 from ._errors import OUTAGES, Denied, DoozerError, NoInstance, error_of
-from ._instance import SERVICES, Instance, directory_of, parse_instance, rank_of
-from ._mirror import BaseMirror, View
+from ._instance import SERVICES, Instance, directory_of
+from ._mirror import BaseMirror, InstancesCheck, View
+from ._raw_instance import read_raw
 from ._slips import warn_once
 
 _random = random.SystemRandom()  # Forked workers, and programs that seed the module random, must not all pick the same servers.
@@ -34,7 +33,7 @@ class Instances(NamedTuple):
 
     listed: tuple[Instance, ...]
     active: tuple[Instance, ...]
-    # Each active instance has as many tickets as its weight. Those of active[i] are range(bounds[i], bounds[i + 1]).
+    # Each active instance has as many tickets as its share. Those of active[i] are range(bounds[i], bounds[i + 1]).
     bounds: tuple[int, ...]
     places: dict[str, int]  # the index in active, by name
 
@@ -52,35 +51,46 @@ class Instances(NamedTuple):
         return self.active[bisect.bisect_right(self.bounds, ticket) - 1]
 
 
-def mark_standbys(instances: Iterable[Instance]) -> Instances:
-    """Mark as a standby each instance that does not have the lowest rank, and return the result. See rank_of."""
-    ranked = [(rank_of(instance), instance) for instance in instances]
-    lowest = min((rank for rank, _ in ranked), default=0)
-    listed = tuple(instance if rank == lowest else replace(instance, standby=True) for rank, instance in ranked)
-    active = tuple(instance for instance in listed if not instance.standby)
-    # If an active instance has weight 0, all have, and they get equal shares.
-    bounds = (0, *itertools.accumulate(instance.weight or 1 for instance in active))
-    return Instances(listed, active, bounds, {instance.name: i for i, instance in enumerate(active)})
-
-
-class ServiceParser:
-    """The check function of a service's mirror, which turns the files into instances. It parses only the files that have changed."""
+class ServiceParser(InstancesCheck):
+    """The check function of a service's mirror, which turns the files into instances. The usable ones with the lowest rank are active."""
 
     def __init__(self) -> None:
-        self._parsed: dict[File, Instance | None] = {}  # the instance of each file in the latest view, or None if its value is unusable
+        # The latest view's instances by path, each with the file that it was made from. Most files stay the same from view to view.
+        self._known: dict[str, tuple[File, dict[str, Any], Instance | None]] = {}
 
     def __call__(self, view: View) -> Instances:
-        known = self._parsed
-        parsed = self._parsed = {file: known[file] if file in known else _parse_file(file) for file in view.values()}
-        return mark_standbys(filter(None, parsed.values()))
+        before, known = self._known, {}
+        for file in view.values():
+            entry = before.get(file.path)
+            known[file.path] = entry if entry and entry[0] is file else (file, _fields_of(file), None)
+        usable = [entry for entry in known.values() if "unusable" not in entry[1]]
+        lowest = min((fields["rank"] for _, fields, _ in usable), default=0)
+
+        listed, bounds = [], [0]
+        for file, fields, instance in usable:
+            is_standby = fields["rank"] != lowest
+            if instance is None or instance.standby != is_standby:
+                instance = _instance_of(file, fields, is_standby)
+                known[file.path] = file, fields, instance
+            listed.append(instance)
+            if not is_standby:
+                bounds.append(bounds[-1] + fields["share"])
+        self._known = known
+        active = tuple(instance for instance in listed if not instance.standby)
+        return Instances(tuple(listed), active, tuple(bounds), {instance.name: i for i, instance in enumerate(active)})
 
 
-def _parse_file(file: File) -> Instance | None:
-    try:
-        return parse_instance(file.path.rpartition("/")[2], file.value, file.rev)
-    except ValueError as why:
-        warn_once(f"the instance {file.path} is left out: {why}")
-        return None
+def _fields_of(file: File) -> dict[str, Any]:
+    fields = file.instance if isinstance(file, InstanceFile) else read_raw(file.value)
+    if "unusable" in fields:
+        warn_once(f"the instance {file.path} is left out: {fields['unusable']}")
+    return fields
+
+
+def _instance_of(file: File, fields: dict[str, Any], is_standby: bool) -> Instance:
+    name, tags = file.path.rpartition("/")[2], tuple(fields.get("tags", ()))
+    address, host, port = fields["address"], fields["host"], fields["port"]
+    return Instance(name, address, host, port, fields["priority"], fields["weight"], tags, is_standby, file.value, file.rev)
 
 
 class BaseService:

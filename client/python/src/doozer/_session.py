@@ -22,7 +22,7 @@ from ._leftovers import note_holder
 from ._lock_guard import LockGuard
 from ._renewal import Renewer
 from ._renewal import now as _now
-from ._request import AT_ONCE, Query, file_url
+from ._request import AS_HOLDER, AT_ONCE, Query, file_url
 from ._runtime import Flag, Job, Signal
 from ._slips import check_lease, warn_once
 from ._stamps import Claim
@@ -41,6 +41,8 @@ RELEASE_SHARE = 0.2  # of the client's timeout, which a release gets if that is 
 HELD = -1  # stands for a lock that this session has, or waits for
 LINKS = "/ctl/link"  # has a file for each file of a session
 TAKEN = "another session has the lock"
+
+_TXN_HEADERS = {"Content-Type": "application/json", **AS_HOLDER}  # of a transaction that deletes a place of this session
 
 SessionState = Literal["alive", "in doubt", "ended"]
 
@@ -138,7 +140,7 @@ class BaseSession:
         """
         for _ in range(2):
             self._renewed = _now()
-            told = (await self.client._nodes.ask("POST", "/v1/sessions", query, timeout=self.client.timeout, attempts=attempts)).json()
+            told = (await self.client._nodes.ask("POST", "/v1/sessions", query, None, AS_HOLDER, self.client.timeout, attempts=attempts)).json()
             self.name, self._lease = told["session"], told["lease_ms"] / 1000
             self._epoch = self._searched_epoch = told.get("epoch", "")
             self._patience = self.client._nodes.crowd.hint = told.get("patience_ms", 0) / 1000
@@ -325,7 +327,7 @@ class BaseSession:
     async def _send_renewal(self, begun: float, timeout: float, attempts: Attempts, node: int | None = None) -> None:
         """Send a renewal, and count its answer from the time begun."""
         assumed = self._lease
-        headers = {"Doozer-Lease-Ms": str(round(assumed * 1000))}
+        headers = {"Doozer-Lease-Ms": str(round(assumed * 1000)), **AS_HOLDER}
         try:
             answer = await self.client._nodes.ask("PUT", "/v1/sessions/" + self.name, headers=headers, timeout=timeout, attempts=attempts, node=node)
         except NotFound:
@@ -504,7 +506,8 @@ class BaseSession:
                     has_earlier_place = False
                 query: Query = {"session": self.name, "wait": wait or None, "holders": holders if holders > 1 else None}
                 timeout = min(cut, wait + self.client.timeout)
-                told = (await self.client._nodes.ask("POST", url, query, value, headers, timeout=timeout, attempts=attempts)).json()
+                sent = {**AS_HOLDER, **(headers or {})}
+                told = (await self.client._nodes.ask("POST", url, query, value, sent, timeout=timeout, attempts=attempts)).json()
                 if told["held"]:  # otherwise the session has a place in the queue, or the lock is not on disk yet
                     return int(told["token"])
                 before, detail = detail, _why_locked(told)
@@ -638,7 +641,7 @@ class BaseSession:
         """Spend an id on a transaction that changes nothing. Return whether no request with it can write any more."""
         body = json.dumps({"steps": [delete(f"{path}/{self.name}-http", MISSING)]}).encode()
         try:
-            await self.client._nodes.ask("POST", "/v1/txn", identity, body, {"Content-Type": "application/json"}, self.client.timeout)
+            await self.client._nodes.ask("POST", "/v1/txn", identity, body, _TXN_HEADERS, self.client.timeout)
         except (Denied, *OUTAGES):
             raise
         except DoozerError as why:
@@ -649,7 +652,7 @@ class BaseSession:
         """Mark the places for deletion that are back: a forced quorum can lose the release of a lock, and a lost request can resume."""
         epoch, name = self._epoch, f"/{self.name}-http"
         if (epoch != self._searched_epoch or _now() >= self._search_at) and self._left_locks:
-            links = await self.client._walk(LINKS + self._left_locks + name)
+            links = await self.client._walk(LINKS + self._left_locks + name, rules={})  # no link is a directory, so any node will do
             with self._turn:
                 for link in links.files:
                     self._places.setdefault(link.path[len(LINKS) : -len(name)], 0)  # unless the program wants the lock
@@ -692,7 +695,7 @@ class BaseSession:
             self._left_locks = _widen_glob(self._left_locks, path)
         try:
             await self._commit_durably(delete(f"{path}/{self.name}-http", MISSING if rev is None else rev or ANY), timeout)
-        except Mismatch:  # another program has written the file
+        except Mismatch:  # another program has written or deleted the file
             await self._delete_place(path, 0, timeout)
         except DoozerError as why:
             if why.status // 100 != 4 or isinstance(why, Denied):  # otherwise the path can have no place
@@ -701,13 +704,13 @@ class BaseSession:
 
     async def _commit_durably(self, step: Step, timeout: float) -> None:
         """Repeat a step until it is on disk. In the fast mode, a repeated deletion finds no file, and would not wait by itself."""
-        body, headers = json.dumps({"steps": [step]}).encode(), {"Content-Type": "application/json"}
+        body = json.dumps({"steps": [step]}).encode()
         try:
-            await self.client._nodes.ask("POST", "/v1/txn", {"durable": 1}, body, headers, timeout)
+            await self.client._nodes.ask("POST", "/v1/txn", {"durable": 1}, body, _TXN_HEADERS, timeout)
         except DoozerError as why:
             if why.status != 501:  # the cluster has no journals
                 raise
-            await self.client._nodes.ask("POST", "/v1/txn", None, body, headers, timeout)
+            await self.client._nodes.ask("POST", "/v1/txn", None, body, _TXN_HEADERS, timeout)
 
     async def _close(self) -> None:
         """End the session. The caller protects this from cancellation."""
@@ -723,8 +726,11 @@ class BaseSession:
                 await session._delete(min(self._lease, self._release_time))
 
     async def _delete(self, timeout: float) -> None:
+        async def send(limit: float) -> None:
+            await self.client._nodes.ask("DELETE", "/v1/sessions/" + self.name, headers=AS_HOLDER, timeout=limit)
+
         with contextlib.suppress(DoozerError):  # then the cluster ends the session after its lease
-            await self._runtime.release(lambda limit: self.client._nodes.ask("DELETE", "/v1/sessions/" + self.name, timeout=limit), timeout, GRACE)
+            await self._runtime.release(send, timeout, GRACE)
 
 
 class BaseLock:

@@ -15,9 +15,9 @@ from math import inf
 from typing import Any
 
 from ._attempts import Backoff
-from ._errors import OUTAGES, DoozerError
+from ._errors import OLD_NODES, OUTAGES, DoozerError, Unavailable
 from ._nodes import Nodes
-from ._request import WATCHES
+from ._request import NEW_RULES, UNTIL, WATCHES, Query
 from ._resumer import Resumer
 from ._runtime import Job, Runtime
 from ._stream import Event, Stream
@@ -43,8 +43,12 @@ def size_of(event: Event) -> int:
 class Subscription(ABC):
     """A watch in a shared stream. The stream's background job calls the abstract methods, so they must not block."""
 
-    def __init__(self, glob: str, after: str, seen: int, until: str = "") -> None:
-        self.spec: dict[str, Any] = {"glob": glob or "/**", "after": after, "seen": seen, "until": until}
+    def __init__(self, glob: str, after: str, seen: int, rules: Query) -> None:
+        """rules is the result of query_of_rules, or empty for the watch of a single file."""
+        self.spec: dict[str, Any] = {"glob": glob, "after": after, "seen": seen, "until": UNTIL}
+        if "instances" in rules:
+            self.spec["instances"] = True
+        self.needs_new_node = bool(rules)
         self.stream: SharedStream | None = None
 
     @abstractmethod
@@ -94,6 +98,11 @@ class Sharing:
     def is_offered(self) -> bool:
         """Whether watches should try to share a stream."""
         return self.misses < MAX_MISSES and time.monotonic() - self._refused_at >= UNSHARED_TIME
+
+    @property
+    def is_working(self) -> bool:
+        """Whether a node has accepted a shared stream of the caller's process and event loop, and that stream has no problem."""
+        return any(stream.is_at_home and stream.is_working for stream in list(self.streams.values()))
 
     def note_refusal(self) -> None:
         """Note that a node is too full for a shared stream, or that a proxy forbids it."""
@@ -167,6 +176,11 @@ class SharedStream(Resumer):
     def is_at_home(self) -> bool:
         """Whether the stream's job runs in the caller's process and event loop."""
         return self._key[0] == self._runtime.scope()
+
+    @property
+    def is_working(self) -> bool:
+        """Whether the stream has opened, and has no problem."""
+        return bool(self._opened) and self.problem is None and not self.is_over
 
     def add(self, subscription: Subscription) -> bool:
         """Add a watch if the stream has room, and return whether it was added."""
@@ -262,6 +276,8 @@ class SharedStream(Resumer):
     async def _step(self) -> None:
         """Pass the next events to their watches, or close the stream if it has to reopen."""
         stream = self._stream or await self._open()
+        if stream is None:
+            return
         left = self._batch_left  # Read the time before _is_stale. Then either this job or add closes the stream for a new watch.
         if self._is_stale and left <= 0 and self._may_reopen(stream):
             self._drop()
@@ -283,7 +299,8 @@ class SharedStream(Resumer):
             event = received.popleft()
             self._pass_on(self._listed[int(event["watch"])], event)
 
-    async def _open(self) -> Stream:
+    async def _open(self) -> Stream | None:
+        """Open the stream. If all nodes are too old for some watches, return None: those wait alone, so that they delay no other watch."""
         await self._await_resume()
         self._is_stale, self._waste = False, 0
         self._listed = list(self.subscriptions)
@@ -291,7 +308,16 @@ class SharedStream(Resumer):
             subscription.take_gap()
         body = json.dumps({"watches": [subscription.spec for subscription in self._listed]}).encode()
         timeout = max(self._timeout, self._nodes.round_time)
-        stream = await self._nodes.open(WATCHES, {}, {"Content-Type": "application/json"}, timeout, BEAT, self._attempts, body)
+        demanding = [subscription for subscription in self._listed if subscription.needs_new_node]
+        query, headers = NEW_RULES if demanding else {}, {"Content-Type": "application/json"}
+        try:
+            stream = await self._nodes.open(WATCHES, query, headers, timeout, BEAT, self._attempts, body)
+        except Unavailable as why:
+            if why.reason != OLD_NODES or not demanding:
+                raise
+            for subscription in demanding:
+                self._evict(subscription, None)
+            return None
         self._waits, self._sharing.has_worked = False, True
         return self._adopt(stream)
 

@@ -7,6 +7,7 @@ import logging
 import re
 
 from ._errors import error_of
+from ._values import has_wildcard
 
 log = logging.getLogger(__package__)
 
@@ -78,7 +79,8 @@ class GlobGuard:
     def __init__(self, glob: str) -> None:
         self._glob = glob
         pattern = re.sub(r"\*.*\*", "**", glob) if len(re.findall(r"\*+", glob)) > MAX_STARS else re.sub(r"\*\*+", "**", glob)
-        self._pattern = re.compile("".join(_WILDCARDS.get(part) or re.escape(part) for part in re.findall(r"\*\*|.", pattern)))
+        exact = "".join(_WILDCARDS.get(part) or re.escape(part) for part in re.findall(r"\*\*|.", pattern))
+        self._pattern = re.compile(exact if has_wildcard(glob) else re.escape(glob.rstrip("/")) + "(?s:/.*)?")
 
     def check_path(self, path: str) -> None:
         """Raise an error if a path is outside the glob. The file may exist, so the mirror must not report it as missing."""

@@ -22,9 +22,19 @@ class Change(NamedTuple):
     rev: int
 
 
+class InstanceChange(Change):
+    """A write of a file of a service, with the fields that a node has parsed from its value."""
+
+    instance: dict[str, Any]
+
+
 def change_in(event: Event, told: dict[str, Any]) -> Change:
     """Return the Change that an event describes. told is the event's parsed JSON."""
-    return Change(told["path"], None if event["event"] == "del" else value_in(told), told["rev"])
+    if "instance" not in told:
+        return Change(told["path"], None if event["event"] == "del" else value_in(told), told["rev"])
+    change = InstanceChange(told["path"], value_in(told), told["rev"])
+    change.instance = told["instance"]
+    return change
 
 
 class NoAnswer(Exception):
@@ -49,7 +59,6 @@ class Stream:
         self.beat = int(named) / 1000 if named.isdecimal() else BEAT
         # The position after which the watch begins; empty if a proxy has removed the header.
         self.position = answer.fields.get("doozer-position", "")
-        self.is_of_directory = "doozer-directory" in answer.fields
         # True if the node has only checked the watch, so that there are no events and no connection.
         self.is_only_checked = answer.status == 204
         # True while part of an event has arrived. If the stream reopened at such times, a long value might never get through.

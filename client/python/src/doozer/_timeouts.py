@@ -126,6 +126,8 @@ CONFIRM_PAUSE = 4.5
 BATCH_TIME = 0.2
 # A new watch keeps a stream of its own for this long, and then joins the shared stream.
 ALONE_TIME = 1.0
+# A new mirror waits this long for a shared stream that is opening. Then it asks a node whether its watch is refused.
+ACCEPT_TIME = 1.0
 # A watch that waits for _watch.BUSY_WAITS events within this time is busy, and gets a stream of its own for as long.
 BUSY_TIME = 3.0
 # A new watch with a stream of its own counts against _sharing.MAX_ALONE for this long, or until it is closed.

@@ -88,19 +88,16 @@ def wait_limit(timeout: float | None) -> float | None:
     return None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout
 
 
-def condition(rev: int | None) -> dict[str, str]:
+def condition(rev: int) -> dict[str, str]:
     """Return the headers that let a write succeed only for this revision of the file."""
-    if rev is None:
-        return {}
-    check_rev(rev)
     if rev == MISSING:
         return {"If-None-Match": "*"}
     return {"If-Match": "*" if rev == ANY else f'"{rev}"'}
 
 
-def glob_below(directory: str) -> str:
-    """Return the glob of all files below a directory. Unlike the plain path, it keeps its meaning while the directory is empty."""
-    return directory.rstrip("/") + "/**"
+def has_wildcard(glob: str) -> bool:
+    """Return whether a glob is more than a plain path."""
+    return "*" in glob or "?" in glob
 
 
 def check_glob(glob: str) -> None:

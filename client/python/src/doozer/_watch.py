@@ -13,13 +13,13 @@ from math import ceil, inf
 
 from ._attempts import Backoff
 from ._client import BaseClient
-from ._errors import OUTAGES, Denied, DoozerError, TooLate
+from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Inbox
-from ._request import CHECK, name_user
+from ._request import CHECK, UNTIL, name_user, query_of_rules
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
-from ._timeouts import ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
-from ._values import check_glob, glob_below
+from ._timeouts import ACCEPT_TIME, ALONE_TIME, BEAT, BUSY_TIME, QUEUE_TIME
+from ._values import check_glob
 
 log = logging.getLogger(__package__)
 
@@ -37,14 +37,14 @@ class BaseWatch(Resumer):
     """
 
     def __init__(self, client: BaseClient, glob: str, rev: int | None, seen: int = 0, copy: Backoff | None = None) -> None:
-        """With copy, the watch keeps a copy of the files up to date. It uses these pauses, and is too late when the user's rights change."""
+        """With copy, the watch keeps a copy of the files up to date. It uses these pauses, and learns how old that copy is."""
         check_glob(glob)
         super().__init__(client._nodes, client._runtime, copy or Backoff.of_watches(), glob, client.timeout)
         self._client, self._sharing, self._rev = client, client._sharing, rev
         self._last = ""  # the position after the last event, from which any node can continue
         # the latest revision whose files or changes the program has: no node continues if it was lost
         self._seen = seen or client._seen_changes.before(rev)
-        self._until = "" if copy is None else "rights-change"
+        self._is_copy, self._rules = copy is not None, query_of_rules(glob)
         self._inbox: Inbox | None = None
         self._shares = True  # without a stream or an inbox, it tries the shared stream next
         self._may_be_short = False  # the program itself reads it
@@ -66,9 +66,37 @@ class BaseWatch(Resumer):
         if self._closed:
             raise DoozerError(f"the watch of {self._glob} is closed, so it reports no change: begin another one")
 
-    def _skip_check(self, rev: int) -> None:
-        """Begin after a revision without asking a node first. No caller waits for an error."""
-        self._last = str(rev)
+    async def _begin_after(self, rev: int, timeout: float | None) -> None:
+        """Begin in the shared stream, after a revision at which the caller has just read the files. Raise an error if no node accepts that.
+
+        A stream that works takes the watch with its next batch, and the caller does not wait for that.
+        """
+        if self._sharing.is_offered:
+            is_working, self._last, timeout = self._sharing.is_working, str(rev), timeout or self._client.timeout
+            try:
+                inbox = self._subscribe(None)
+                if is_working or await self._await_acceptance(inbox, timeout):
+                    return
+            except BaseException:
+                self._drop()
+                raise
+            self._drop()
+            self._last, self._shares, self._attempts.in_background = "", False, False
+        await self._begin(timeout)
+
+    async def _await_acceptance(self, inbox: Inbox, timeout: float) -> bool:
+        """Return whether the watch stays in a shared stream that is opening. If that stream is slow, ask a node for the watch's error."""
+        end = time.monotonic() + min(ACCEPT_TIME, timeout / 2)
+        while not (inbox.is_accepted or inbox.has_ended) and (left := end - time.monotonic()) > 0:
+            await inbox.bell.wait(left)
+        if inbox.is_accepted or inbox.has_ended:
+            return inbox.is_accepted
+        self._attempts.in_background = False
+        stream = await self._request(timeout, only_check=True)
+        self._attempts.in_background = True
+        if not stream.is_only_checked:  # a proxy has removed the header
+            stream.close()
+        return True
 
     async def _begin(self, timeout: float | None = None) -> None:
         """Find a node that accepts the watch, unless that has been done. timeout is by default that of the client."""
@@ -100,6 +128,9 @@ class BaseWatch(Resumer):
         try:
             return change or await self._read()
         except OUTAGES as why:
+            if why.reason == OLD_NODES:  # The request has failed long before its timeout.
+                self._resume = time.monotonic() + self._backoff.next_pause()
+                self._waits &= self.problem is not None and self.problem.reason == OLD_NODES
             self._note_problem(why)
             if not self._waits and not self._closed:
                 log.warning("the watch of %s waits for a node: %s", self._glob, why)
@@ -107,17 +138,16 @@ class BaseWatch(Resumer):
             return None
 
     async def _connect(self, timeout: float) -> None:
-        """Join the shared stream, or open an own one. A new watch first asks a node for its position, or for its error."""
+        """Join the shared stream, or open an own one. A new watch gets its position, or its error, by one request.
+
+        If many watches have just begun, that request opens no stream: the watch joins with the next batch, which saves a handshake.
+        """
         await self._await_resume()
         shares = self._shares and self._sharing.is_offered
         is_alone = shares and self._may_be_short and (self._is_sole if self._last else self._sharing.take_place(self._attempts))
         if is_alone or not (shares and self._last):
             timeout, only_check = max(timeout, self._nodes.round_time) if self._last else timeout, shares and not is_alone
             stream = await self._request(timeout, only_check)
-            if stream.is_of_directory and not self._last:
-                stream.close()
-                self._glob = glob_below(self._glob)
-                stream = await self._request(timeout, only_check)
             self._last, self._waits = self._last or stream.position, False
             if not stream.is_only_checked:
                 self._shares, self._attempts.in_background = is_alone and bool(stream.position), True
@@ -160,8 +190,8 @@ class BaseWatch(Resumer):
         """Whether the watch has nothing to share with. Older watches that are alone join, which opens a shared stream."""
         return self._sharing.newest is self._attempts and not self._sharing.streams
 
-    def _subscribe(self, spare: Stream | None) -> None:
-        inbox = Inbox(self._runtime, self._client._budget, self._glob, self._last, self._seen, self._until)
+    def _subscribe(self, spare: Stream | None) -> Inbox:
+        inbox = Inbox(self._runtime, self._client._budget, self._glob, self._last, self._seen, self._rules, self._is_copy)
         if spare is not None:
             inbox.keep_spare(spare)
         self._inbox, self._is_level, self._attempts.in_background = inbox, False, True
@@ -169,6 +199,8 @@ class BaseWatch(Resumer):
         if self._closed:  # by another thread, which may have missed the inbox
             self._drop()
             inbox.leave()
+            inbox.take_end(None)
+        return inbox
 
     def _join(self) -> None:
         """Move a watch that has begun alone to the shared stream, which continues after the last event that the reader has taken."""
@@ -179,8 +211,8 @@ class BaseWatch(Resumer):
         self._join_at = 0.0  # only now can the reader continue without the lock
 
     async def _request(self, timeout: float, only_check: bool) -> Stream:
-        query = {"glob": self._glob, "rev": None if self._last else self._rev}
-        headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": self._until, CHECK: "1" if only_check else ""}
+        query = {"glob": self._glob, "rev": None if self._last else self._rev, **self._rules}
+        headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": UNTIL, CHECK: "1" if only_check else ""}
         self._attempts.queue_time = QUEUE_TIME if only_check else 0
         return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, timeout, BEAT, self._attempts)
 
@@ -326,6 +358,13 @@ class BaseWatch(Resumer):
                 self._inbox.close_spare()
 
 
+def watch_file(client: BaseClient, path: str, after: int) -> BaseWatch:
+    """Return a watch of one file after a revision. It also works at nodes of 1.11.0. It sends no request until it is read."""
+    watch = BaseWatch(client, path, after + 1)
+    watch._last, watch._rules = str(after), {}
+    return watch
+
+
 def _join_unread(reference: weakref.ref[BaseWatch], joining: threading.Lock) -> None:
     """Let a watch join that is still alone, on the stream to which the lock belongs. A reader that waits does that itself, but may not return."""
     watch = reference()
@@ -376,7 +415,7 @@ class Follower:
         return None
 
     async def _read_all(self) -> None:
-        (files, rev), self._glob = await self._client._walk_and_resolve(self._glob)
+        files, rev = await self._client._walk(self._glob)
         known, now = self._known or {}, {file.path: file.rev for file in files}
         self._due.extend(Change(path, None, rev) for path in known if path not in now)
         self._due.extend(Change(*file) for file in files if known.get(file.path) != file.rev)

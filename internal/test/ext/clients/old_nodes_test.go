@@ -52,3 +52,13 @@ func startMixedCluster(t *testing.T) (oldURL, newURL string) {
 	assert.Equal(t, nil, err)
 	return nodes[0].Web, nodes[1].Web
 }
+
+// At a node of 1.11.0, a call works or fails with the step to take, and whatever runs for long waits.
+func TestPythonAtOldNodes(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		oldURL, newURL := startMixedCluster(t)
+		checkPython(t, nil, append(runner, pythonTests+"old_nodes.py", oldURL, newURL)...)
+	})
+}

@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// discover parses the shared table as the nodes do, follows changes, and works as a mirror does.
+// discover has the instances of the shared table, also from a saved copy. It follows changes as a mirror does.
 func TestPythonDiscovery(t *testing.T) {
 	t.Parallel()
 	inBothPythonClients(t, func(t *testing.T, runner []string) {
@@ -91,4 +91,21 @@ func TestPythonLead(t *testing.T) {
 	t.Parallel()
 	usePython(t)
 	checkPython(t, nil, pythonTests+"leading.py", webtest.StartLoneNode(t).Web)
+}
+
+// A lock passes on at once if its own session gives it up, or with the option now. Otherwise its holder
+// gets time to stop.
+func TestPythonHolders(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"holders.py", webtest.StartLoneNode(t).Web)...)
+	})
+}
+
+// Each report of a registration takes one request, and the node decides about drains.
+func TestPythonRegistration(t *testing.T) {
+	t.Parallel()
+	inBothPythonClients(t, func(t *testing.T, runner []string) {
+		checkPython(t, nil, append(runner, pythonTests+"registration.py", webtest.StartLoneNode(t).Web)...)
+	})
 }

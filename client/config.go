@@ -121,6 +121,10 @@ type Config struct {
 	// [ErrReplaced].
 	NoReplace bool
 
+	// ReplaceAbandoned is like NoReplace, but only a program that renews its session on time keeps the id. So a
+	// server that restarts after a kill takes it before the old session expires. It overrides NoReplace.
+	ReplaceAbandoned bool
+
 	// Persistent makes the sessions of [Client.NewSession] survive outages: see [Session]. Their
 	// Done can be closed after the cluster has deleted their files, so work that needs a lock must
 	// follow [Lock.Done]. Default: the client gives up a session that it cannot renew in time.

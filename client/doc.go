@@ -243,6 +243,7 @@
 //	ErrTooManyLocks    the session has MaxLocks locks, elections and barriers
 //	ErrHoldersDiffer   the lock or semaphore is in use with another number of holders
 //	ErrReplaced        another program registered under the same id
+//	ErrUnusable        no caller could connect to the registered address
 package client
 
 // Reading order, for changes to this package:

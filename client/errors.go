@@ -54,11 +54,13 @@ var (
 	// a durable write needs journals, and the cluster has none
 	ErrNoJournals    = otherRefusal(proto.ReasonNoJournals, proto.DetailNoJournals)
 	ErrValueTooLarge = otherRefusal(proto.ReasonValueTooLarge, proto.DetailValueTooLarge)
-	ErrBadPath       = &Error{Code: proto.Response_BAD_PATH}
-	ErrMissingArg    = &Error{Code: proto.Response_MISSING_ARG}
-	ErrRange         = &Error{Code: proto.Response_RANGE}        // a number is out of range
-	ErrTagInUse      = &Error{Code: proto.Response_TAG_IN_USE}   // two open requests of a connection have the same tag
-	ErrUnknownVerb   = &Error{Code: proto.Response_UNKNOWN_VERB} // the node does not know the request
+	// no caller could connect to the address of a registration
+	ErrUnusable    = otherRefusal(proto.ReasonUnusable, "the address is unusable")
+	ErrBadPath     = &Error{Code: proto.Response_BAD_PATH}
+	ErrMissingArg  = &Error{Code: proto.Response_MISSING_ARG}
+	ErrRange       = &Error{Code: proto.Response_RANGE}        // a number is out of range
+	ErrTagInUse    = &Error{Code: proto.Response_TAG_IN_USE}   // two open requests of a connection have the same tag
+	ErrUnknownVerb = &Error{Code: proto.Response_UNKNOWN_VERB} // the node does not know the request
 
 	ErrOther = &Error{Code: proto.Response_OTHER} // matches all errors that have no code of their own: see their text
 )
@@ -149,7 +151,7 @@ func (e *Error) Is(target error) bool {
 func (e *Error) standsForReason() bool {
 	switch e {
 	case ErrOutcomeUnknown, ErrNotDurable, ErrNoQuorum, ErrFull, ErrQuota, ErrPermission, ErrNoJournals,
-		ErrValueTooLarge, errRecovered, ErrRightsChanged:
+		ErrValueTooLarge, ErrUnusable, errRecovered, ErrRightsChanged:
 		return true
 	}
 	return false

@@ -135,7 +135,8 @@ func clientCases() map[string]failoverCase {
 		"Client.PastChanges": unprepared(func(p *program) error {
 			return firstError(p.c.PastChanges(p.ctx, p.path, p.rev, p.rev))
 		}),
-		"Client.Register": unprepared(func(p *program) error { return p.keep(p.c.Register(p.ctx, p.dir, "a", nil)) }),
+		"Client.Predecessor": unprepared(func(p *program) error { return errorOf(p.c.Predecessor(p.ctx, p.dir, "a", nil)) }),
+		"Client.Register":    unprepared(func(p *program) error { return p.keep(p.c.Register(p.ctx, p.dir, "a", nil)) }),
 		"Client.RegisterChecked": unprepared(func(p *program) error {
 			return p.keep(p.c.RegisterChecked(p.ctx, p.dir, "a", nil, healthy))
 		}),

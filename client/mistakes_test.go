@@ -119,8 +119,7 @@ var slips = map[string]slip{
 	}},
 
 	"Register the address of a listener": {"all addresses", func(ctx context.Context, c *Client) error {
-		r, err := c.Register(ctx, "/services/new", "a", []byte("[::]:8091"))
-		return errors.Join(err, r.Close(ctx))
+		return errorOf(c.Register(ctx, "/services/new", "a", []byte("[::]:8091")))
 	}},
 	"Register in the directory of all services": {"<service>/<instance>", func(ctx context.Context, c *Client) error {
 		r, err := c.Register(ctx, "/services", "api", []byte("10.0.0.1:80"))

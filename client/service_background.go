@@ -13,14 +13,16 @@ import (
 
 // RegisterInBackground is [Client.RegisterChecked] for a server that must start while the cluster is down.
 // It returns at once, and registers as soon as the cluster serves and allows it. Until then the state is
-// [SessionInDoubt], and [Registration.Problem] says why. The zero HealthCheck stands for none.
+// [SessionInDoubt], and [Registration.Problem] says why. So it also waits for a node of release 1.12.0 or
+// later. The zero HealthCheck stands for none.
 //
 // An error means that no cluster would accept the path or the value, or that the client is closed.
+// If a node refuses the address, the registration ends with [ErrUnusable].
 func (c *Client) RegisterInBackground(service, id string, value []byte, check HealthCheck) (*Registration, error) {
 	r, err := c.newRegistration(service, id, value, check)
 	if err == nil && !c.conns.StartBackground(r.registerEventually) {
 		r.stop()
-		return nil, fmt.Errorf("register %s: %w", r.paths[listed], ErrClosed)
+		return nil, fmt.Errorf("register %s: %w", r.path, ErrClosed)
 	}
 	return r, err
 }
@@ -57,12 +59,14 @@ func checkInstance(service, id string, value []byte) error {
 	return nil
 }
 
-// registerEventually repeats the first registration until it succeeds, or the registration is closed.
+// registerEventually repeats the first request until it succeeds or fails for good, and then runs the
+// registration.
 func (r *Registration) registerEventually() {
 	for round := 0; retry.Sleep(r.life, retry.Backoff(round, r.client.cfg.MaxBackoff)); round++ {
 		err := r.registerFirst(r.life)
-		if err == nil {
-			return // Registration.run has taken over
+		if err == nil || conn.IsAny(err, ErrReplaced, ErrUnusable) {
+			r.run(err)
+			return
 		}
 		r.noteFailure(err)
 	}

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/text/redact"
@@ -30,6 +28,10 @@ type HealthCheck struct {
 	Interval time.Duration // from the end of a check to the next one; until the first success it is shorter
 	Timeout  time.Duration // a check that takes longer counts as failed
 	Failures int           // how many checks must fail in a row before a healthy service is unhealthy
+
+	// Passed says that the caller has just run the check with success. The service then starts as healthy, so it
+	// takes the id from a listed predecessor without a gap.
+	Passed bool
 
 	// Changed, if set, is called whenever the service becomes healthy (nil) or unhealthy, and once
 	// if it starts with Failures failed checks. It must return soon.
@@ -71,7 +73,7 @@ func (check HealthCheck) Changes(ctx context.Context) iter.Seq[error] {
 
 const (
 	notChecked = "no check has succeeded yet"
-	maxReason  = 500 // maximum bytes of the stored reason why a service is unhealthy
+	maxReason  = 2000 // the most characters of a failure that are sent; a node keeps fewer
 	// firstRecheck is the pause after the first failed check of a starting service. It doubles with each
 	// further failure.
 	firstRecheck   = 100 * time.Millisecond
@@ -92,7 +94,7 @@ func (r *Registration) runChecks() {
 // repeat runs the check until ctx ends, or use returns false. use receives the result of each
 // check, and those of serviceHealth.note.
 func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason string, changed bool) bool) {
-	h := serviceHealth{check: &check}
+	h := serviceHealth{check: &check, healthy: check.Passed}
 	runner := checkRunner{check: &check}
 	for {
 		err := runner.run(ctx)
@@ -130,7 +132,7 @@ type serviceHealth struct {
 // report a change: see HealthCheck.Changed.
 func (h *serviceHealth) note(err error, now time.Time) (reason string, changed bool) {
 	if err == nil {
-		changed = !h.healthy
+		changed = !h.healthy || !h.began
 		h.began, h.healthy, h.failures, h.reason = true, true, 0, ""
 		return "", changed
 	}
@@ -150,7 +152,7 @@ func (h *serviceHealth) note(err error, now time.Time) (reason string, changed b
 
 // pause returns the time until the next check.
 func (h *serviceHealth) pause() time.Duration {
-	if h.began || h.failures > 16 {
+	if h.began || h.check.Passed || h.failures > 16 {
 		return h.check.Interval
 	}
 	return min(h.check.Interval, firstRecheck<<(h.failures-1))
@@ -191,14 +193,7 @@ func (c *checkRunner) run(ctx context.Context) error {
 	}
 }
 
-// reasonText returns an error as one short line without secrets, for the tree.
+// reasonText returns the text of a failed check without secrets. It is never empty.
 func reasonText(err error) string {
-	text := strings.ToValidUTF8(redact.Message(err.Error()), "\uFFFD")
-	text = strings.Join(strings.FieldsFunc(text, func(c rune) bool {
-		return unicode.IsSpace(c) || !unicode.IsPrint(c)
-	}), " ")
-	if len(text) > maxReason {
-		text = strings.ToValidUTF8(text[:maxReason-len("…")], "") + "…" // drops a character that was cut in half
-	}
-	return cmp.Or(text, "the check failed without a message")
+	return fmt.Sprintf("%.*s", maxReason, cmp.Or(redact.Message(err.Error()), "the check failed without a message"))
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
-	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -88,43 +87,25 @@ func TestRegisterCheckedWritesNotes(t *testing.T) {
 	})
 }
 
-// A change of health writes both files in one transaction, and their mirrors receive it one after the
-// other. In between, the registration sees its new file next to the deleted one.
-func TestHalfSeenMoveIsNotWrittenAgain(t *testing.T) {
+// A change of health moves the file once, although the registration's watch reports that move.
+func TestChangeOfHealthIsWrittenOnce(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := startCluster(t, 1, steadyConfig())[0]
-		c, ctx := dialClient(t, Config{}, n.Started.Addr), shortContext(t)
-		r, err := c.newRegistration("/services/web", "a", []byte("10.0.0.1"), newSwitchedCheck("").check())
-		assert.Equal(t, nil, err)
-		assert.Equal(t, nil, r.replaceSession(ctx))
-		defer r.session.Close(ctx)
-		readViews := func() [places]*View {
-			views, _, err := r.latestViews(ctx, new([places]*Mirror))
-			assert.Equal(t, nil, err)
-			return views
-		}
-		assert.Equal(t, nil, r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber}))
+		n, s := startNode(t, steadyConfig()), newSwitchedCheck("")
+		c := dialClient(t, Config{}, n.Started.Addr)
+		registerChecked(t, c, "a", "10.0.0.1", s.check())
+		expectFiles(t, n, "a", "10.0.0.1", "")
+		for _, want := range []struct{ value, reason string }{{"", "its disk is full"}, {"10.0.0.1", ""}} {
+			from := n.Store.View().Applied() + 1
+			s.result.Store(want.reason)
+			expectFiles(t, n, "a", want.value, want.reason)
+			time.Sleep(time.Second)
 
-		for _, reason := range []string{"", "its disk is full"} {
-			r.setUnhealthy(reason)
-			want, views := r.wantedFile(), readViews()
-			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
-			_, written := n.Store.View().Get(r.paths[want.place])
-			assert.T(t, written > 0)
-
-			views[want.place] = readViews()[want.place]
-			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
-			_, rev := n.Store.View().Get(r.paths[want.place])
-			assert.Equal(t, written, rev, reason)
-
-			// A write that such a view has spoiled is repeated with the next view.
-			r.Update([]byte("changed while " + reason))
-			want = r.wantedFile()
-			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
-			views = readViews()
-			assert.Equal(t, nil, r.repairFiles(ctx, &views, want))
-			_, rev = n.Store.View().Get(r.paths[want.place])
-			require.Less(t, written, rev)
+			revs := map[int64]bool{}
+			for change, err := range c.PastChanges(t.Context(), "/**/web/a", from, n.Store.View().Applied()) {
+				assert.Equal(t, nil, err)
+				revs[change.Rev] = true
+			}
+			assert.Equal(t, 1, len(revs), want)
 		}
 	})
 }
@@ -260,6 +241,19 @@ func TestServiceHealth(t *testing.T) {
 	}
 }
 
+// A service that has passed its check before is unlisted only after all its failures, at the usual interval.
+func TestServiceHealthAfterPassedCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		check, begun := newSwitchedCheck("refused").check(), time.Now()
+		check.Passed, check.Interval, check.Failures = true, time.Minute, 3
+		for reason := range check.Changes(t.Context()) {
+			assert.Equal(t, "refused", fmt.Sprint(reason))
+			break
+		}
+		assert.Equal(t, 2*time.Minute, time.Since(begun))
+	})
+}
+
 // A check that ignores its context fails in time. It runs once at a time.
 func TestCheckHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -285,16 +279,23 @@ func TestCheckHangs(t *testing.T) {
 	})
 }
 
+// The tree has the reason as one short line without secrets.
 func TestReasonText(t *testing.T) {
-	for text, want := range map[string]string{
-		"":                           "the check failed without a message",
-		"two\nlines\x1b[2J":          "two lines [2J",
-		"bad \xff byte":              "bad \uFFFD byte",
-		"http://u:secret@h/ refused": "http://u:…@h/ refused",
-		strings.Repeat("ä", 400):     strings.Repeat("ä", 248) + "…",
-	} {
-		assert.Equal(t, want, reasonText(errors.New(text)))
-	}
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		c := dialClient(t, Config{}, n.Started.Addr)
+		for text, want := range map[string]string{
+			"":                           "the check failed without a message",
+			"two\nlines\x1b[2J":          "two lines [2J",
+			"bad \xff byte":              "bad \uFFFD byte",
+			"http://u:secret@h/ refused": "http://u:…@h/ refused",
+			strings.Repeat("ä", 4000):    strings.Repeat("ä", 248) + "…",
+		} {
+			r := registerChecked(t, c, "a", "10.0.0.1", HealthCheck{Run: func(context.Context) error { return errors.New(text) }})
+			expectFiles(t, n, "a", "", want)
+			assert.Equal(t, nil, r.Close(t.Context()))
+		}
+	})
 }
 
 func TestCheckHTTP(t *testing.T) {

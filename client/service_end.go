@@ -37,7 +37,11 @@ func (r *Registration) CloseWithNote(ctx context.Context, note []byte) error {
 // cluster then deletes the file, so the history shows no command that "doozer undo" would revert.
 func (r *Registration) endSessionWithNote(ctx context.Context, note []byte) error {
 	txn := new(Txn)
-	for _, path := range r.writtenPaths() {
+	paths := []string{r.path}
+	if r.unlistedPath != "" { // the file can have moved after the latest answer
+		paths = append(paths, r.unlistedPath)
+	}
+	for _, path := range paths {
 		owner, rev, err := r.client.Get(ctx, ctl.Links+path)
 		if err != nil {
 			return err
@@ -46,6 +50,6 @@ func (r *Registration) endSessionWithNote(ctx context.Context, note []byte) erro
 			txn.SetWithNote(ctl.Links+path, rev, owner, note)
 		}
 	}
-	_, err := r.client.Commit(ctx, txn.Del(r.session.filePath(), Clobber))
+	_, err := r.client.Commit(WithHolder(ctx, holderSelf), txn.Del(r.session.filePath(), Clobber))
 	return err
 }

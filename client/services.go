@@ -13,21 +13,17 @@ import (
 	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/clientlog"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
 )
 
 // ErrReplaced means that another program has registered under the same id.
 var ErrReplaced = errors.New("another process has registered this path")
 
-// maxSent is how many of its sessions a registration remembers as possible owners of its file
-// (Registration.ownerNames). There can be several if writes had unknown outcomes.
-const maxSent = 16
-
 // A Registration is a file that exists as long as its program runs. It is safe for concurrent use.
 type Registration struct {
 	client *Client
-	paths  [places]string
+	path   string
 	check  *HealthCheck // nil: the service always counts as healthy
 	life   context.Context
 	stop   context.CancelFunc
@@ -37,14 +33,11 @@ type Registration struct {
 	mistakes   *mistakeLog
 	ownsClient bool // Close also closes the client
 
-	session     *Session // the latest session, or nil at first; only replaceSession changes it, under mu
-	ownerNames  []string // sessions that may own the file for this registration, the latest last; at most maxSent
-	sentNote    []byte   // the metadata (wantedFile.note) of the latest write that was not refused
-	writtenRev  int64    // the revision of the latest write that has succeeded
-	mark        markState
-	isListed    bool   // the latest views had the wanted file in the service's directory
-	mayBeListed bool   // the session may own the file in the service's directory
-	unusable    string // the last warning that warnIfUnusable has logged, or ""
+	session      *Session                // the latest session, or nil at first; only replaceSession changes it, under mu
+	answer       proto.RegistrationState // the latest answer of a node; zero at first
+	answerFrom   *conn.Cluster           // the cluster that the answer's revision is from
+	unlistedPath string                  // where a node has kept the file while the instance was unlisted, or ""
+	mayBeListed  bool                    // the session may own the file in the service's directory
 
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
@@ -67,8 +60,10 @@ type Registration struct {
 // While an operator has taken the instance out of rotation with "doozer drain", the registration lasts,
 // but the file is missing.
 //
-// If DNS, templates or Prometheus would leave out the value, such as 0.0.0.0:80, it is registered
-// anyway, with a warning.
+// Below /services, an address to which no caller can connect, such as 0.0.0.0:80, fails with [ErrUnusable].
+// Any other value that DNS, templates or Prometheus would leave out is registered, with a warning.
+//
+// If all nodes run a release before 1.12.0, the error is [ErrOldNodes].
 //
 // ctx limits only the first registration. After an error the file remains for at most one lease.
 func (c *Client) Register(ctx context.Context, service, id string, value []byte) (*Registration, error) {
@@ -85,11 +80,25 @@ func (c *Client) register(
 	if err != nil {
 		return nil, err
 	}
-	if err := r.registerFirst(ctx); err != nil {
-		r.stop()
-		return nil, fmt.Errorf("register %s: %w", r.paths[listed], err)
+	first := r.registerFirst(ctx)
+	if first != nil && !errors.Is(first, ErrReplaced) { // see Config.NoReplace
+		err = first
+	} else if !c.conns.StartBackground(func() { r.run(first) }) {
+		err = ErrClosed
 	}
-	return r, nil
+	if err == nil {
+		return r, nil
+	}
+
+	r.stop()
+	switch {
+	case r.session == nil:
+	case errors.Is(ctx.Err(), context.Canceled): // the program may be exiting, and the file may exist
+		_ = r.session.Close(ctx)
+	default:
+		_ = r.session.closeWithin(ctx)
+	}
+	return nil, fmt.Errorf("register %s: %w", r.path, err)
 }
 
 // newRegistration returns a registration that has not written anything yet.
@@ -102,18 +111,23 @@ func (c *Client) newRegistration(service, id string, value []byte, check HealthC
 		return nil, fmt.Errorf("register %s: %w", path, err)
 	}
 	r := &Registration{
-		client: c, paths: [places]string{path, ctl.Unhealthy + path}, value: value, mistakes: c.cfg.mistakes,
+		client: c, path: path, value: value, mistakes: c.cfg.mistakes,
 		wished: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	if check.Run != nil {
-		r.check, r.unhealthy = check.withDefaults(), notChecked
+		if r.check = check.withDefaults(); !check.Passed {
+			r.unhealthy = notChecked
+		}
 	}
 	r.life, r.stop = context.WithCancel(c.conns.Life())
 	return r, nil
 }
 
-// replaceSession gives the registration a new session.
+// replaceSession gives the registration a new session, unless it has one that has not ended.
 func (r *Registration) replaceSession(ctx context.Context) error {
+	if r.session != nil && r.session.Err() == nil {
+		return nil
+	}
 	s, err := r.client.newSession(ctx, true)
 	if err == nil {
 		r.changeState(func() { r.session = s })
@@ -132,45 +146,20 @@ func (r *Registration) changeState(change func()) {
 	}
 }
 
-// registerFirst registers for the first time. Under overload, a session can expire before its first
-// write. Then it tries another one.
+// registerFirst sends the first request until its outcome is known. Under overload, a session can expire
+// before that. Then it tries another one.
 func (r *Registration) registerFirst(ctx context.Context) error {
-	isLost := func(err error) bool { return errors.Is(err, ErrSessionLost) }
-	return retry.While(ctx, isLost, func() error { return r.tryFirst(ctx) })
-}
-
-// tryFirst makes one attempt at the first registration: it creates a session, writes the file, and
-// starts the goroutine that maintains the file.
-func (r *Registration) tryFirst(ctx context.Context) error {
-	err := r.replaceSession(ctx)
-	if err != nil {
-		return err
-	}
-	again := func(err error) bool { return conn.IsAny(err, ErrOutcomeUnknown, errMarkChanged) }
-	err = retry.While(ctx, again, func() error {
-		if r.client.cfg.NoReplace {
-			return r.writeIfUnchanged(ctx, r.wantedFile(), [places]int64{Missing, Missing})
+	again := func(err error) bool { return conn.IsAny(err, ErrSessionLost, ErrOutcomeUnknown) }
+	return retry.While(ctx, again, func() error {
+		if err := r.replaceSession(ctx); err != nil {
+			return err
 		}
-		return r.writeFile(ctx, r.wantedFile(), [places]int64{Clobber, Clobber})
+		return r.sendRequest(ctx)
 	})
-	if err == nil {
-		r.changeState(func() { r.written, r.refusal = true, nil })
-	}
-
-	if err == nil && !r.client.conns.StartBackground(r.run) {
-		err = ErrClosed
-	}
-	switch {
-	case err == nil:
-	case errors.Is(ctx.Err(), context.Canceled): // the program may be exiting, and the file may exist
-		_ = r.session.Close(ctx)
-	default:
-		_ = r.session.closeWithin(ctx)
-	}
-	return err
 }
 
-// Update changes the value of the file. If the session is lost, the new one writes it.
+// Update changes the value of the file. If the session is lost, the new one writes it. While the nodes refuse
+// the value, the file keeps the previous one: see [Registration.Problem].
 func (r *Registration) Update(value []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -239,10 +228,11 @@ func (r *Registration) Problem() error {
 	if conns := r.client.conns; why == nil && conns.Current().Problem() != nil {
 		why = conns.LatestFailure()
 	}
-	return fmt.Errorf("register %s: %w", r.paths[listed], cmp.Or(why, errors.New("the cluster has not confirmed the session")))
+	return fmt.Errorf("register %s: %w", r.path, cmp.Or(why, errors.New("the cluster has not confirmed the session")))
 }
 
-// Err returns why the registration has ended, or nil. It is [ErrReplaced] or [ErrClosed].
+// Err returns why the registration has ended, or nil. It is [ErrReplaced] or [ErrClosed], or
+// [ErrUnusable] after [Client.RegisterInBackground].
 func (r *Registration) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -280,43 +270,71 @@ func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
-// run keeps the registration's file up to date until the registration ends. It gets a new session
-// whenever one is lost.
-func (r *Registration) run() {
+// run keeps the registration's file up to date until the registration ends. first is the result of the first
+// request: nil, or an error that ends the registration.
+func (r *Registration) run(first error) {
 	defer close(r.done)
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	defer r.stop()
 
-	if r.check != nil {
-		checks.Go(r.runChecks)
+	err := first
+	if err == nil {
+		if r.check != nil {
+			checks.Go(r.runChecks)
+		}
+		err = r.keepRegistered()
 	}
-	for round := 0; ; round++ {
+	r.setError(err) // before the session closes, or State would report "in doubt"
+	r.warnOfEnd()
+	if r.session != nil {
+		r.session.closeAndLog(r.life)
+	}
+}
+
+// keepRegistered calls keepFile again after each failure, and returns why the registration has to end.
+func (r *Registration) keepRegistered() error {
+	for round, isAnswered := 0, true; ; round, isAnswered = round+1, false {
 		begun := time.Now()
-		err := r.keepFile()
+		err := r.keepFile(isAnswered)
 		if time.Since(begun) > retry.StableAfter {
 			round = 0
 		}
 		if r.noteFailure(err) {
-			r.unlistBySession()
+			r.unlistBySession(err)
 		}
 		if conn.IsAny(err, ErrReplaced, ErrClosed) || !retry.Sleep(r.life, retry.Backoff(round, time.Second)) {
-			r.setError(err) // before the session closes, or State would report "in doubt"
-			r.warnOfEnd()
-			r.session.closeAndLog(r.life)
-			return
+			return err
 		}
 	}
+}
+
+// keepFile replaces an ended session, and then repeats the request after each change. It returns only with an
+// error. isAnswered is true if the first request has just succeeded.
+func (r *Registration) keepFile(isAnswered bool) error {
+	if !isAnswered {
+		if err := r.replaceSession(r.life); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := r.session.joinContext(r.life)
+	defer cancel()
+	if !isAnswered {
+		if err := r.sendRequest(ctx); err != nil {
+			return err
+		}
+	}
+	return r.repeatRequests(ctx)
 }
 
 // warnOfEnd reports why the registration has ended, unless the program has called its Close.
 func (r *Registration) warnOfEnd() {
 	switch err := r.Err(); {
 	case !errors.Is(err, ErrClosed):
-		r.mistakes.warnOnce("a registration has ended, so the server is not listed", "path", r.paths[listed], "why", err)
+		r.mistakes.warnOnce("a registration has ended, so the server is not listed", "path", r.path, "why", err)
 	case r.client.conns.IsClosed():
 		r.mistakes.warnOfKind("a client was closed before its registration, so a server stays listed until the "+
-			"session's lease ends: call Registration.Close first", "path", r.paths[listed])
+			"session's lease ends: call Registration.Close first", "path", r.path)
 	}
 }
 
@@ -329,22 +347,18 @@ func (r *Registration) noteFailure(err error) (isRefusal bool) {
 	var isFirst bool
 	r.changeState(func() { isFirst, r.refusal = r.refusal == nil, err })
 	if isFirst {
-		r.mistakes.warn(clientlog.NotRegistered, "path", r.paths[listed], "err", err)
+		r.mistakes.warn(clientlog.NotRegistered, "path", r.path, "err", err)
 	}
 	return true
 }
 
-// clearRefusal notes that the files are as they should be.
-func (r *Registration) clearRefusal() {
-	if r.refusal != nil { // only this goroutine writes it
-		r.changeState(func() { r.refusal = nil })
-	}
-}
-
 // unlistBySession ends the session of a listed server that is unhealthy or drained. That deletes its file,
 // although the nodes refuse the write that would move it.
-func (r *Registration) unlistBySession() {
-	if r.mayBeListed && r.wantedFile().place == unlisted {
+func (r *Registration) unlistBySession(refusal error) {
+	r.mu.Lock()
+	isUnhealthy := r.unhealthy != ""
+	r.mu.Unlock()
+	if r.mayBeListed && isUnhealthy || errors.Is(refusal, errNotUnlisted) {
 		r.mayBeListed = false
 		r.session.closeAndLog(r.life)
 	}
@@ -362,79 +376,6 @@ func (r *Registration) setError(err error) {
 		err = ErrClosed
 	}
 	r.err = err
-}
-
-// keepFile keeps the file as it should be until that fails.
-func (r *Registration) keepFile() error {
-	if r.session.Err() != nil {
-		err := r.replaceSession(r.life)
-		if err != nil {
-			return err
-		}
-	}
-
-	ctx, cancel := r.session.joinContext(r.life)
-	defer cancel()
-	for {
-		if err := r.followFiles(ctx); err != nil {
-			return err
-		}
-	}
-}
-
-// followFiles repairs the files after each change. It returns nil when the drain mark has appeared or
-// disappeared, because that can change which file to watch.
-func (r *Registration) followFiles(ctx context.Context) error {
-	var mirrors [places]*Mirror
-	for at, path := range r.paths {
-		if !r.watches(at) {
-			continue
-		}
-		m, err := r.client.newMirror(ctx, path, isTooLate)
-		if err != nil {
-			return err
-		}
-		defer m.Close()
-		mirrors[at] = m
-	}
-
-	for isSet := r.mark.isSet; isSet == r.mark.isSet; {
-		views, changed, err := r.latestViews(ctx, &mirrors)
-		if err != nil {
-			return err
-		}
-		// Read the drain mark after the views. A mark that is set later comes with a write to a watched
-		// file, which then wakes awaitWork.
-		if isNew, err := r.readMark(ctx); isNew || err != nil {
-			return err
-		}
-		if err := r.repairFiles(ctx, &views, r.wantedFile()); err != nil {
-			return err
-		}
-		r.clearRefusal()
-		if err := r.awaitWork(ctx, &changed); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// latestViews returns a view of each file that the registration may have written, and a channel that
-// signals the next change. A file without a mirror is read once, and its channel is nil.
-func (r *Registration) latestViews(
-	ctx context.Context, mirrors *[places]*Mirror,
-) (views [places]*View, changed [places]<-chan struct{}, err error) {
-	for at, path := range r.writtenPaths() {
-		if mirrors[at] != nil {
-			views[at], changed[at], err = mirrors[at].latestState()
-		} else {
-			views[at], err = r.client.readFiles(ctx, selection{glob: path})
-		}
-		if err != nil {
-			break
-		}
-	}
-	return views, changed, err
 }
 
 // Service is one registered program of a service.

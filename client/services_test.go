@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/poll"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/internal/test/kit/virtual"
+	"github.com/ha/doozer/proto"
 )
 
 // expectServices follows a service, and waits until that many are as expected.
@@ -118,41 +124,40 @@ func TestRegistrationHeals(t *testing.T) {
 	})
 }
 
-// A session that was lost before it had the file does not make a stranger of the one that had it.
-func TestRegistrationLosesTwoSessions(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		nodes := startCluster(t, 1, steadyConfig())
-		c := dialClient(t, Config{}, nodes[0].Started.Addr)
-		first, second := newSession(t, c), newSession(t, c)
-		r := &Registration{
-			client:     c,
-			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
-			session:    second,
-			ownerNames: []string{first.name},
-			value:      []byte("x"),
-		}
-
-		r.life, r.stop = context.WithCancel(t.Context())
-		_, err := first.Set(shortContext(t), r.paths[listed], Missing, []byte("x"))
-		assert.Equal(t, nil, err)
-		first.stop(ErrSessionLost)
-		second.stop(ErrSessionLost)
-		ended := make(chan error)
-		go func() { ended <- r.keepFile() }()
-		poll.Until(t, "a third session has it", func() bool {
-			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
-			return string(v) != first.name && string(v) != ""
-		})
-
-		r.stop()
-		err = <-ended
-		assert.T(t, errors.Is(err, context.Canceled), err)
-		assert.Equal(t, nil, r.session.Close(shortContext(t)))
-	})
+// startByHand returns a registration with a session, whose requests the test sends.
+func startByHand(t *testing.T, c *Client) *Registration {
+	r := require.Value(c.newRegistration("web", "a", []byte("10.0.0.1:80"), HealthCheck{}))(t)
+	t.Cleanup(r.stop)
+	assert.Equal(t, nil, r.replaceSession(t.Context()))
+	assert.Equal(t, nil, r.sendRequest(t.Context()))
+	return r
 }
 
-// A registration that needs a lost revision reads the file again. It does not move the whole client
-// to another node.
+// An earlier session of a registration is no successor, although the cluster has not ended it yet. That holds
+// after a session without a request, and after one whose answer was lost.
+func TestRegistrationKnowsItsEarlierSessions(t *testing.T) {
+	for _, isSent := range []bool{false, true} {
+		virtual.Run(t, func(t *testing.T) {
+			n := startNode(t, steadyConfig())
+			r := startByHand(t, dialClient(t, Config{}, n.Started.Addr))
+			loseSession := func() {
+				r.session.stop(ErrSessionLost)
+				assert.Equal(t, nil, r.replaceSession(t.Context()))
+			}
+			if loseSession(); isSent {
+				known := r.answer
+				assert.Equal(t, nil, r.sendRequest(t.Context()))
+				r.answer = known
+			}
+			loseSession()
+			assert.Equal(t, nil, r.sendRequest(t.Context()))
+			assert.Equal(t, r.session.name, fileValue(n, ctl.Links+r.path))
+		})
+	}
+}
+
+// A registration that needs a lost revision repeats its request. It does not move the whole client to another
+// node.
 func TestRegistrationMovesNobody(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cfg := steadyConfig()
@@ -160,59 +165,80 @@ func TestRegistrationMovesNobody(t *testing.T) {
 		nodes := startCluster(t, 3, cfg)
 		c := dialClient(t, Config{}, nodes[0].Started.Addr)
 		waitForNodes(t, c, 3)
-		s := newSession(t, c)
-		r := &Registration{
-			client:     c,
-			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
-			session:    s,
-			ownerNames: []string{s.name},
-		}
-
-		rev, err := s.Set(shortContext(t), r.paths[listed], Missing, nil)
-		assert.Equal(t, nil, err)
-		old := new(View).withChanges([]Event{{Path: r.paths[listed], Rev: rev}})
+		r := startByHand(t, c)
 		for range 200 {
 			setFile(t, c, "/noise", "")
 		}
 
 		at := c.conns.Current()
-		err = r.repairFiles(shortContext(t), &[places]*View{old}, r.wantedFile())
+		err := r.repeatRequests(shortContext(t))
 		assert.T(t, errors.Is(err, ErrTooLate), err)
 		assert.Equal(t, at.Inspect().Addr, c.conns.Current().Inspect().Addr)
 	})
 }
 
-// A registration whose session is lost after it wrote the file, but before it has seen that, is no
-// stranger to it.
-func TestRegistrationKnowsWhatItWrote(t *testing.T) {
+// The start of a registration takes one request and a watch, a new value one request, and a failover only the
+// watch.
+func TestRegistrationRequests(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		nodes := startCluster(t, 1, steadyConfig())
-		c := dialClient(t, Config{}, nodes[0].Started.Addr)
-		first, second := newSession(t, c), newSession(t, c)
-		r := &Registration{
-			client:     c,
-			paths:      [places]string{"/services/web/a", "/ctl/unhealthy/services/web/a"},
-			session:    second,
-			ownerNames: []string{first.name},
-			value:      []byte("x"),
+		nodes := startCluster(t, 3, steadyConfig())
+		var requests atomic.Int32
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := virtual.Dialer(t)(ctx, network, addr)
+			return triggerConn{conn, "/services/web/a", func() { requests.Add(1) }}, err
 		}
+		expectRequests := func(want int32, step string) {
+			t.Helper()
+			time.Sleep(30 * time.Second)
+			assert.Equal(t, want, requests.Swap(0), step)
+		}
+		c := dialClient(t, Config{DialContext: dial}, nodes[0].Started.Addr)
+		waitForNodes(t, c, 3)
 
-		r.life, r.stop = context.WithCancel(t.Context())
-		// the second writes it, and sees nothing any more
-		assert.Equal(t, nil, r.repairFiles(t.Context(), &[places]*View{new(View)}, r.wantedFile()))
-		first.stop(ErrSessionLost)
-		second.stop(ErrSessionLost)
-		ended := make(chan error, 1)
-		go func() { ended <- r.keepFile() }()
-		poll.Until(t, "a third session has it", func() bool {
-			v, _ := nodes[0].Store.View().Get(ctl.Links + r.paths[listed])
-			return len(ended) > 0 || string(v) != second.name
-		})
+		r := registerService(t, c, "a", "10.0.0.1:80")
+		expectRequests(2, "start")
+		r.Update([]byte("10.0.0.1:81"))
+		expectRequests(1, "update")
+		its, _ := nodeOf(t, c, nodes)
+		its.Kill(t)
+		expectRequests(1, "failover")
+		expectServices(t, c, "web", "a 10.0.0.1:81")
+	})
+}
 
-		r.stop()
-		err := <-ended
-		assert.T(t, !errors.Is(err, ErrReplaced), err)
-		r.session.Close(shortContext(t))
+// A program that restarts after a kill takes the id before the old session expires. A running program keeps it.
+func TestReplaceAbandoned(t *testing.T) {
+	const skipped = 30 * 365 * 24 * time.Hour // virtual time begins in 2000, when renewals get no time
+	virtual.RunWithin(t, skipped+time.Hour, func(t *testing.T) {
+		time.Sleep(skipped)
+		n, address := clusterWithLease(t, 1, "6s")[0], []byte("10.0.0.1:80")
+		killed := dialClient(t, Config{Log: slog.New(slog.DiscardHandler)}, n.Started.Addr)
+		c := dialClient(t, Config{ReplaceAbandoned: true}, n.Started.Addr)
+		asking := dialClient(t, Config{}, n.Started.Addr)
+		predecessor := func() *proto.Predecessor {
+			return require.Value(asking.Predecessor(t.Context(), "web", "a", address))(t)
+		}
+		assert.T(t, predecessor() == nil)
+
+		from := n.Store.View().Applied() + 1
+		first := registerService(t, killed, "a", string(address))
+		early := registerService(t, c, "a", string(address))
+		waitForEnd(t, "the early one", early.Done())
+		assert.Equal(t, ErrReplaced, early.Err())
+		assert.Equal(t, nil, first.Problem())
+		assert.Equal(t, proto.Predecessor{Address: string(address), Owner: killed.cfg.SessionLabel}, *predecessor())
+
+		killed.Close()
+		poll.Until(t, "the session has missed its renewals", func() bool { return predecessor().Abandoned })
+		check := newSwitchedCheck("").check()
+		check.Passed = true
+		r := registerChecked(t, c, "a", string(address), check)
+		time.Sleep(20 * time.Second)
+		assert.Equal(t, nil, r.Problem())
+		assert.Equal(t, r.session.name, fileValue(n, ctl.Links+r.path))
+		for change, err := range c.PastChanges(t.Context(), r.path, from, n.Store.View().Applied()) {
+			assert.T(t, err == nil && !change.Del, change, err)
+		}
 	})
 }
 
@@ -257,11 +283,11 @@ func TestRegistrationEndsWithItsFile(t *testing.T) {
 }
 
 // A new value that the registration has already read does not wake it again. It would repeat the
-// write with a view from before it.
+// request.
 func TestWishIsTakenOnce(t *testing.T) {
 	r := &Registration{wished: make(chan struct{}, 1)}
 	r.Update([]byte("new"))
-	assert.Equal(t, "new", string(r.wantedFile().value))
+	assert.Equal(t, "new", string(r.nextRequest().Value))
 	assert.Equal(t, 0, len(r.wished))
 
 	r.setUnhealthy("its disk is full")

@@ -196,7 +196,7 @@ func TestHostNameWithoutAPortStaysInRotation(t *testing.T) {
 func TestDrainHostNamesWhatItLeaves(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := startVirtualCluster(t)
-		c.registerAll(t, "api/a 0.0.0.0:80", "api/b :80", "web/a 10.0.0.1:80")
+		c.registerAll(t, "api/a http://h/a", "api/b unix:/run/b", "web/a 10.0.0.1:80")
 		c.expect(t, 0, "put /services/web/static 10.0.0.1:81")
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.1", "a is the last instance")
 		c.expect(t, 22, "stat /ctl/drained")
@@ -209,7 +209,7 @@ func TestDrainHostNamesWhatItLeaves(t *testing.T) {
 		c.expect(t, cli.ExitUsage, "drain -host 10.0.0.2", "db/static is a plain file")
 
 		// The name of a container can have only digits.
-		c.registerAll(t, "api/123456789012 :80")
+		c.registerAll(t, "api/123456789012 unix:/run/c")
 		c.expect(t, 0, "drain -host 123456789012", `\A/services/api/123456789012 is drained\n[^/]`)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/testnode"
+	"github.com/ha/doozer/internal/ctl"
 )
 
 // expectFile waits until a file has a value. "" stands for no file.
@@ -102,6 +104,43 @@ func TestRegisterCheckCommand(t *testing.T) {
 			// a killed process ends a moment later
 			assert.T(t, time.Now().Before(end), pid, "runs still")
 		}
+	}
+}
+
+// A server that is killed and starts again at the same address stays listed, with and without a health check.
+func TestRegisterAfterKill(t *testing.T) {
+	addr := serveSessions(t)
+	c, err := client.Dial(t.Context(), addr)
+	assert.Equal(t, nil, err)
+	t.Cleanup(func() { c.Close() })
+	for name, flags := range map[string][]string{"plain": nil, "checked": {"-check", "true"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			path := "/services/web/" + name
+			start := func() *running {
+				// A third of the lease is the time in which the second process has to take the path.
+				return startDoozer(t, addr, slices.Concat([]string{"register", "-lease", "9"}, flags,
+					[]string{path, "10.0.0.1:80", "sleep", "600"})...)
+			}
+			killed := start()
+			expectFile(t, addr, path, "10.0.0.1:80")
+			session, from, err := c.Get(t.Context(), ctl.Links+path)
+			assert.Equal(t, nil, err)
+			assert.Equal(t, nil, killed.Process.Kill())
+			_ = killed.Wait()
+
+			d := start()
+			d.until(t, "the service is registered")
+			owner, taken, err := c.Get(t.Context(), ctl.Links+path)
+			assert.Equal(t, nil, err)
+			assert.NotEqual(t, string(session), string(owner))
+			expectFile(t, addr, path, "10.0.0.1:80")
+			for change, err := range c.PastChanges(t.Context(), path, from, taken) {
+				assert.T(t, err == nil && !change.Del, change, err)
+			}
+			assert.Equal(t, nil, d.Process.Signal(syscall.SIGTERM))
+			d.end()
+		})
 	}
 }
 

@@ -138,7 +138,8 @@ func (cm *Manager) Ask(ctx context.Context, cl *Call) Reply {
 		case retryOnNextConn:
 			cn, err = cm.nextConn(ctx, cn, cl.isUrgent())
 		case retryOnNewNode:
-			cn, err = cm.findNewNode(ctx, cn, false)
+			// A registration repeats its request itself, and has to unlist an unhealthy server meanwhile.
+			cn, err = cm.findNewNode(ctx, cn, cm.cfg.Patient && cl.Verb != proto.Request_REGISTER, cm.cfg.GiveUp)
 		case retryOnOtherNode:
 			if refusals++; refusals == MaxRefusals {
 				return r

@@ -30,7 +30,8 @@ func (q *Request) kind(seen int64) callKind {
 		return neverLate
 	case q.isCheck:
 		return sickCheck
-	case q.isStamped(), q.Verb == proto.Request_NOP, q.Verb == proto.Request_TXN && q.Idempotent:
+	case q.isStamped(), q.Verb == proto.Request_NOP, q.Verb == proto.Request_REGISTER,
+		q.Verb == proto.Request_TXN && q.Idempotent:
 		return quorumWrite
 	case q.Verb == proto.Request_SELF:
 		return localRead

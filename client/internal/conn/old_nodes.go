@@ -75,8 +75,11 @@ func (s *Stream) leaveOldNode(from *Conn) (*Conn, error) {
 	needsStart := isWatch && w.From == 0 && !w.NeedsNewNode()
 	isRunning := isWatch && w.From > 0 && w.Until == nil && s.detach != nil
 	s.mu.Unlock()
-	if !needsStart {
-		return s.conns.findNewNode(s.life, from, isRunning)
+	switch cfg := s.conns.cfg; {
+	case isRunning:
+		return s.conns.findNewNode(s.life, from, true, 0)
+	case !needsStart:
+		return s.conns.findNewNode(s.life, from, cfg.Patient, cfg.GiveUp)
 	}
 
 	cluster := s.conns.Cluster()
@@ -91,12 +94,12 @@ func (s *Stream) leaveOldNode(from *Conn) (*Conn, error) {
 }
 
 // findNewNode moves the client from an old node to a new one, and returns the connection. If there is no such
-// node, the error is ErrOldNodes. But a Patient client, and a caller that sets waits, look again until ctx ends
-// or Config.GiveUp has passed.
-func (cm *Manager) findNewNode(ctx context.Context, from *Conn, waits bool) (*Conn, error) {
+// node, the error is ErrOldNodes. If waits is true, it first looks again until ctx ends, or the time
+// limit has passed unless that is 0.
+func (cm *Manager) findNewNode(ctx context.Context, from *Conn, waits bool, limit time.Duration) (*Conn, error) {
 	var giveUp <-chan time.Time
-	if !waits && cm.cfg.GiveUp > 0 {
-		giveUp = time.After(cm.cfg.GiveUp)
+	if limit > 0 {
+		giveUp = time.After(limit)
 	}
 	for round := 1; ; round++ {
 		refused := from.OldNodeError()
@@ -110,7 +113,7 @@ func (cm *Manager) findNewNode(ctx context.Context, from *Conn, waits bool) (*Co
 		case cn != nil: // the client has moved for another reason
 			from = cn
 			continue
-		case cm.cfg.Pinned, !waits && !cm.cfg.Patient:
+		case cm.cfg.Pinned, !waits:
 			return nil, refused
 		case !from.isAgeLogged.Swap(true):
 			cm.cfg.Warn(clientlog.OldNodes, "err", refused)

@@ -37,7 +37,8 @@ Otherwise /ctl/unhealthy/<path> says why.
     $ doozer register -check-http http://10.0.0.1:80/health \
         /services/web/a 10.0.0.1:80 ./server
 
-- An address that callers cannot use, such as 0.0.0.0:80, gets a warning.
+- Below /services, an address to which no caller can connect, such as
+  0.0.0.0:80, is refused. Other values that callers cannot use get a warning.
 - -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
   its leftover processes are killed.
 - Several checks run in their order, and all must pass. They share one
@@ -53,10 +54,12 @@ Otherwise /ctl/unhealthy/<path> says why.
   command keeps running, and is registered again.
 - Without -start-anyway, the command starts only when the cluster serves, and
   allows the registration. After the start, doozer reports a refusal, and keeps
-  trying.
+  trying. It also waits while all nodes run a release before 1.12.0.
 - If another process has registered the path, the command starts first. It takes
   the path over when it has run for 3 s, and passes its checks. With the same
   address, or an unusable one, it waits until the path is free.
+- After a kill, the restarted command takes the path as soon as the old session
+  has missed its renewals, and the checks pass. So the service stays listed.
 - Exit status 75: another process registered the path, and the command was
   stopped.
 - See also "doozer help commands".
@@ -104,6 +107,9 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 		return err
 	}
 	s.file, s.value = file, []byte(args[1])
+	if err := services.CheckConnectable(s.file, s.value); err != nil { // -start-anyway cannot wait for a node's answer
+		return subcmd.UsageError(fmt.Sprintf("%s: %v", s.file, err))
+	}
 	s.warnOfValue(inv)
 	s.health.check.Changed = func(reason error) { s.reportHealth(inv, reason) }
 	inv.OnDrain = func(isDrained bool) { s.reportDrain(inv, isDrained) }
@@ -152,36 +158,53 @@ func (s *service) register(ctx context.Context, inv *subcmd.Invocation) (*client
 		return nil, subcmd.CheckAddress(inv.ClientConfig(true), inv.Addr)
 	}
 
-	dir, id := path.Split(s.file)
 	if err := inv.Connect(ctx, true); err != nil {
 		return nil, err
 	}
 	var r *client.Registration
+	var reportOldNodes sync.Once
 	err := inv.StartWithQuorum(ctx, true, func(ctx context.Context) (err error) {
-		if !s.replace {
-			predecessor, err := s.readPredecessor(ctx, inv.Client)
-			for errors.Is(err, client.ErrNoQuorum) && wait.Sleep(ctx, subcmd.Pause) {
-				predecessor, err = s.readPredecessor(ctx, inv.Client)
+		for {
+			r, err = s.registerIfFree(ctx, inv.Client)
+			pause := subcmd.Pause
+			if errors.Is(err, client.ErrOldNodes) {
+				reportOldNodes.Do(func() { inv.Report("%s; waiting", cli.OneLine(err)) })
+				pause = refusalPause
+			} else if !errors.Is(err, client.ErrNoQuorum) {
+				return err
 			}
-			if predecessor != nil || err != nil {
+			if !wait.Sleep(ctx, pause) {
 				return err
 			}
 		}
-		if s.health.check.Run == nil {
-			r, err = inv.Client.Register(ctx, dir, id, s.value)
-		} else {
-			r, err = inv.Client.RegisterChecked(ctx, dir, id, s.value, s.health.check)
-		}
-		return err
 	})
 	return r, subcmd.NameRequest("register "+s.file, err)
 }
 
-// registerInBackground creates a registration with a connection of its own, and returns at once.
-func (s *service) registerInBackground(inv *subcmd.Invocation, cfg client.Config) (*client.Registration, error) {
-	cfg.Log = inv.NewReachLog()
+// registerIfFree makes one attempt to register. Without -replace, it returns nil if there is a predecessor.
+func (s *service) registerIfFree(ctx context.Context, c *client.Client) (*client.Registration, error) {
+	if !s.replace {
+		if predecessor, err := s.readPredecessor(ctx, c); predecessor != nil || err != nil {
+			return nil, err
+		}
+	}
 	dir, id := path.Split(s.file)
-	return cfg.RegisterInBackground(inv.Addr, dir, id, s.value, s.health.check)
+	if s.health.check.Run == nil {
+		return c.Register(ctx, dir, id, s.value)
+	}
+	return c.RegisterChecked(ctx, dir, id, s.value, s.health.check)
+}
+
+// registerInBackground creates a registration with a connection of its own, and returns at once. passed is
+// true if the health check has just succeeded.
+func (s *service) registerInBackground(
+	inv *subcmd.Invocation, cfg client.Config, passed bool,
+) (*client.Registration, error) {
+	cfg.Log = inv.NewReachLog()
+	check := s.health.check
+	check.Passed = passed
+	dir, id := path.Split(s.file)
+	return cfg.RegisterInBackground(inv.Addr, dir, id, s.value, check)
 }
 
 func (s *service) reportHealth(inv *subcmd.Invocation, reason error) {

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -129,7 +128,7 @@ func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Regi
 			l.inv.Report("the command still runs after the signal; registering it again")
 			cfg := l.inv.ClientConfig(true)
 			cfg.NoReplace = true
-			r, err = l.registerInBackground(l.inv, cfg)
+			r, err = l.registerInBackground(l.inv, cfg, false)
 			l.current = r
 		}
 		l.mu.Unlock()
@@ -140,22 +139,13 @@ func (l *serviceListing) relistSurvivor(running context.Context) (r *client.Regi
 // isPathFree reports whether the cluster confirms that no process has registered the path. After an
 // outage, the file of this process's own closed registration can still be there.
 func (l *serviceListing) isPathFree(ctx context.Context) bool {
-	c, err := subcmd.DialCluster(ctx, l.inv.ClientConfig(false), l.inv.Addr) // with -start-anyway, inv has no client
+	cfg := l.inv.ClientConfig(false)
+	cfg.NoReplace = true
+	c, err := subcmd.DialCluster(ctx, cfg, l.inv.Addr) // with -start-anyway, inv has no client
 	if err != nil {
 		return false
 	}
 	defer c.Close()
-
-	// Read at one revision, since a registration moves between its own path and that below ctl.Unhealthy.
-	now, err := c.Rev(ctx)
-	if err != nil {
-		return false
-	}
-	for _, path := range []string{l.file, ctl.Unhealthy + l.file} {
-		_, rev, err := c.Get(ctx, path, client.At(now))
-		if rev > 0 || err != nil && !errors.Is(err, client.ErrPermission) {
-			return false
-		}
-	}
-	return true
+	_, err = l.readPredecessor(ctx, c)
+	return err == nil || errors.Is(err, client.ErrPermission) // the registration reports a denial
 }

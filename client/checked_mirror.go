@@ -25,7 +25,7 @@ type CheckedMirror[T any] struct{ *Mirror }
 func NewCheckedMirror[T any](
 	ctx context.Context, c *Client, glob string, check MirrorCheck[T],
 ) (*CheckedMirror[T], error) {
-	m, err := c.startWatchedMirror(ctx, glob, check.untyped)
+	m, err := c.startWatchedMirror(ctx, glob, mirrorOptions{check: check.untyped})
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func NewCheckedMirror[T any](
 func NewSavedCheckedMirror[T any](
 	ctx context.Context, cfg Config, uri, glob string, saved SavedCopy, check MirrorCheck[T],
 ) (*CheckedMirror[T], error) {
-	m, err := cfg.startSavedMirror(ctx, uri, glob, saved, check.untyped)
+	m, err := cfg.startSavedMirror(ctx, uri, glob, saved, mirrorOptions{check: check.untyped})
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -39,13 +38,14 @@ type Instance struct {
 // come from memory, and keep working during an outage. It is safe for concurrent use. Do not modify the
 // lists that it returns.
 //
-// It reads values as DNS and templates do. It leaves out a value without a usable address, with a warning.
+// The nodes read the values for it, as they do for DNS. It leaves out a value without a usable address, with
+// a warning. It needs a node of release 1.12.0 or later: see [ErrOldNodes].
 type Discovery struct{ mirror *CheckedMirror[instanceLists] }
 
 // instanceLists are the instances of one state of a service.
 type instanceLists struct {
 	all, active []Instance
-	// Each active instance has as many tickets as its weight. Those of active[i] are the numbers from
+	// Each active instance has as many tickets as its share. Those of active[i] are the numbers from
 	// bounds[i] to bounds[i+1]-1.
 	bounds []int64
 }
@@ -57,11 +57,11 @@ func (c *Client) Discover(ctx context.Context, service string) (*Discovery, erro
 	if err != nil {
 		return nil, err
 	}
-	m, err := NewCheckedMirror(ctx, c, glob, newInstanceParser().parseView)
+	m, err := c.startWatchedMirror(ctx, glob, discoveryOptions())
 	if err != nil {
 		return nil, err
 	}
-	return &Discovery{m}, nil
+	return &Discovery{&CheckedMirror[instanceLists]{m}}, nil
 }
 
 // SavedDiscovery is [Client.Discover] after [Client.WithCopy], with a client of its own: see [Config.SavedMirror].
@@ -70,11 +70,11 @@ func (cfg Config) SavedDiscovery(ctx context.Context, uri, service string, saved
 	if err != nil {
 		return nil, err
 	}
-	m, err := NewSavedCheckedMirror(ctx, cfg, uri, glob, saved, newInstanceParser().parseView)
+	m, err := cfg.startSavedMirror(ctx, uri, glob, saved, discoveryOptions())
 	if err != nil {
 		return nil, err
 	}
-	return &Discovery{m}, nil
+	return &Discovery{&CheckedMirror[instanceLists]{m}}, nil
 }
 
 // serviceGlob returns the glob of a service's instances.
@@ -161,23 +161,20 @@ func (d *Discovery) Problem() error { return d.mirror.Problem() }
 // Close stops following the service. The last lists can still be read.
 func (d *Discovery) Close() { d.mirror.Close() }
 
-// parsedInstance is the result of parsing one file.
-type parsedInstance struct {
-	Instance
-	rank int   // see services.Instance.Rank
-	err  error // why the value is unusable, or nil
+// discoveryOptions returns the options of a new Discovery's mirror.
+func discoveryOptions() mirrorOptions {
+	check := MirrorCheck[instanceLists]((&instanceLister{isFirst: true}).listView)
+	return mirrorOptions{check: check.untyped, instances: true}
 }
 
-// instanceParser parses the states of one mirror. It parses, and warns of, each value only once.
-type instanceParser struct {
-	files   []parsedInstance // the files of the previous state, in byte order of their names
-	isFirst bool             // no state has been parsed yet
+// instanceLister lists the instances in the states of one mirror. It warns of each unusable value only once.
+type instanceLister struct {
+	unusable map[string]string // the unusable values of the previous state, by path
+	isFirst  bool              // no state from a node has been listed yet
 }
 
-func newInstanceParser() *instanceParser { return &instanceParser{isFirst: true} }
-
-// parseView is the MirrorCheck of a Discovery. It rejects only a first state in which the service is a file.
-func (p *instanceParser) parseView(ctx context.Context, view *View) (instanceLists, error) {
+// listView is the MirrorCheck of a Discovery. It rejects only a first state in which the service is a file.
+func (p *instanceLister) listView(ctx context.Context, view *View) (instanceLists, error) {
 	m := view.mirror
 	if p.isFirst && view.saved.IsZero() {
 		p.isFirst = false
@@ -186,58 +183,44 @@ func (p *instanceParser) parseView(ctx context.Context, view *View) (instanceLis
 		}
 	}
 
-	files, known := make([]parsedInstance, 0, view.Len()), p.files
+	unusable := make(map[string]string)
 	for f := range view.All() {
-		name := path.Base(f.Path)
-		for len(known) > 0 && known[0].Name < name {
-			known = known[1:]
+		if why := f.instance.GetUnusable(); why != "" {
+			unusable[f.Path] = string(f.Value)
+			if known, ok := p.unusable[f.Path]; !ok || known != string(f.Value) {
+				m.mistakes.warn("an instance of a service is left out", "path", f.Path, "why", why)
+			}
 		}
-		var in parsedInstance
-		if len(known) > 0 && known[0].Name == name && bytes.Equal(known[0].Value, f.Value) {
-			in = known[0]
-		} else if in = parseInstance(f); in.err != nil {
-			m.mistakes.warn("an instance of a service is left out", "path", f.Path, "why", in.err)
-		}
-		in.Rev = f.Rev
-		files = append(files, in)
 	}
-	p.files = files
-	return markStandbys(files), nil
+	p.unusable = unusable
+	return listInstances(view), nil
 }
 
-func parseInstance(f File) parsedInstance {
-	in, err := services.ParseInstance(f.Value)
-	host := in.Name
-	if in.Addr.IsValid() {
-		host = in.Addr.String()
-	}
-	return parsedInstance{Instance{
-		Name: path.Base(f.Path), Address: in.String(), Host: host, Port: int(in.Port),
-		Priority: int(in.Priority), Weight: int(in.Weight), Tags: in.Tags, Value: f.Value,
-	}, in.Rank(), err}
-}
-
-// markStandbys lists the usable instances. Those of the lowest rank are active.
-func markStandbys(files []parsedInstance) (lists instanceLists) {
-	best, usable := math.MaxInt, 0
-	for i := range files {
-		if files[i].err == nil {
-			best, usable = min(best, files[i].rank), usable+1
+// listInstances lists the usable instances of a view. Those of the lowest rank are active.
+func listInstances(view *View) (lists instanceLists) {
+	best, usable := int32(math.MaxInt32), 0
+	for f := range view.All() {
+		if f.instance.GetAddress() != "" {
+			best, usable = min(best, f.instance.GetRank()), usable+1
 		}
 	}
 	if usable == 0 {
 		return lists
 	}
 	lists = instanceLists{make([]Instance, 0, usable), make([]Instance, 0, usable), make([]int64, 1, usable+1)}
-	for _, in := range files {
-		if in.err != nil {
+	for f := range view.All() {
+		fields := f.instance
+		if fields.GetAddress() == "" {
 			continue
 		}
-		in.Standby = in.rank > best
-		if lists.all = append(lists.all, in.Instance); !in.Standby {
-			// If an active instance has weight 0, all have, and they get equal shares.
-			lists.bounds = append(lists.bounds, lists.bounds[len(lists.active)]+int64(max(in.Weight, 1)))
-			lists.active = append(lists.active, in.Instance)
+		in := Instance{
+			Name: path.Base(f.Path), Address: fields.GetAddress(), Host: fields.GetHost(), Port: int(fields.GetPort()),
+			Priority: int(fields.GetPriority()), Weight: int(fields.GetWeight()), Tags: fields.GetTags(),
+			Standby: fields.GetRank() > best, Value: f.Value, Rev: f.Rev,
+		}
+		if lists.all = append(lists.all, in); !in.Standby {
+			lists.bounds = append(lists.bounds, lists.bounds[len(lists.active)]+int64(fields.GetShare()))
+			lists.active = append(lists.active, in)
 		}
 	}
 	lists.all, lists.active = slices.Clip(lists.all), slices.Clip(lists.active) // callers may append

@@ -45,23 +45,52 @@ func readInstanceCases(t *testing.T) (cases instanceCases) {
 	return cases
 }
 
+// A discovery has the same instances from a node's listing, from its changes, and from a saved copy.
 func TestInstanceValues(t *testing.T) {
-	for _, want := range readInstanceCases(t).Values {
-		value := append(require.Value(hex.DecodeString(want.Hex))(t), want.Value...)
-		got := parseInstance(File{Path: "/services/web/a", Value: value})
-		if want.Error != "" {
-			if got.err == nil || !strings.Contains(got.err.Error(), want.Error) {
-				t.Errorf("%q: the error is %v, and lacks %q", value, got.err, want.Error)
-			}
-			continue
+	takeLog := captureDefaultLog(t)
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		cfg, saved := Config{DialContext: virtual.Dialer(t)}, SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
+		var want []Instance
+		var leftOut []string
+		discover := func() *Discovery {
+			return require.Value(cfg.SavedDiscovery(t.Context(), n.Started.Addr, "web", saved))(t)
 		}
-		got.Tags = append([]string{}, got.Tags...)
-		assert.Equal(t, nil, got.err, string(value))
-		assert.Equal(t, Instance{
-			Name: "a", Address: want.Address, Host: want.Host, Port: want.Port,
-			Priority: want.Priority, Weight: want.Weight, Tags: want.Tags, Value: value,
-		}, got.Instance)
-	}
+		expectInstances := func(d *Discovery, source string) {
+			t.Helper()
+			defer d.Close()
+			assert.Equal(t, len(want), len(d.Instances()), source)
+			for i, got := range d.Instances() {
+				got.Tags, got.Standby = append([]string{}, got.Tags...), false
+				assert.Equal(t, want[i], got, source)
+			}
+			log := takeLog()
+			assert.Equal(t, len(leftOut), strings.Count(log, "is left out"), source, log)
+			for _, why := range leftOut {
+				require.Contains(t, strings.ReplaceAll(log, `\"`, `"`), why)
+			}
+		}
+
+		following, c := discover(), n.pinnedClient(t)
+		var rev int64
+		for i, in := range readInstanceCases(t).Values {
+			name, value := fmt.Sprintf("%03d", i), append(require.Value(hex.DecodeString(in.Hex))(t), in.Value...)
+			rev = require.Value(c.Set(t.Context(), "/services/web/"+name, Missing, value))(t)
+			if in.Error != "" {
+				leftOut = append(leftOut, in.Error)
+				continue
+			}
+			want = append(want, Instance{
+				Name: name, Address: in.Address, Host: in.Host, Port: in.Port,
+				Priority: in.Priority, Weight: in.Weight, Tags: in.Tags, Value: value, Rev: rev,
+			})
+		}
+		require.Value(following.mirror.Await(t.Context(), rev))(t)
+		expectInstances(following, "the changes")
+		expectInstances(discover(), "the listing")
+		n.Kill(t)
+		expectInstances(discover(), "the copy")
+	})
 }
 
 // namesOf returns the names of the standbys, or those of the other instances.

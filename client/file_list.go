@@ -112,6 +112,8 @@ func mergeChanges(files []File, changes []Event) []File {
 				Rev:    ev.Rev,
 				Fields: ev.Fields,
 				Since:  ev.Since,
+
+				instance: ev.instance,
 			})
 		}
 	}

@@ -29,6 +29,7 @@ type Mirror struct {
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
 
+	hasInstances    bool // each file has the fields of an instance, for a Discovery
 	heals           bool // the mirror belongs to the program, and retries every error
 	ownsClient      bool // Close also closes the client
 	isProblemLogged bool // noteProblem has warned, and the mirror has not been current since
@@ -74,13 +75,19 @@ type Mirror struct {
 // After [Client.WithCopy] the mirror can start while the cluster is down. [NewCheckedMirror] returns one
 // that shows only valid files.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
-	return c.startWatchedMirror(ctx, glob, nil)
+	return c.startWatchedMirror(ctx, glob, mirrorOptions{})
 }
 
-// startWatchedMirror is Client.Mirror with a check, which may be nil.
-func (c *Client) startWatchedMirror(ctx context.Context, glob string, check MirrorCheck[any]) (*Mirror, error) {
+// mirrorOptions are the settings in which the mirrors of a program differ.
+type mirrorOptions struct {
+	check     MirrorCheck[any] // may be nil
+	instances bool             // see Mirror.hasInstances
+}
+
+// startWatchedMirror is Client.Mirror with options.
+func (c *Client) startWatchedMirror(ctx context.Context, glob string, opts mirrorOptions) (*Mirror, error) {
 	m, life := c.emptyMirror(context.WithoutCancel(ctx), glob)
-	m.heals, m.check, m.mistakes = true, check, c.cfg.mistakes
+	m.heals, m.check, m.hasInstances, m.mistakes = true, opts.check, opts.instances, c.cfg.mistakes
 	if pattern, err := store.CompileGlob(glob); err == nil { // a node refuses an invalid glob
 		if m.pattern = pattern; c.meansBelow(glob) {
 			m.pattern = pattern.AndBelow()
@@ -169,7 +176,8 @@ func (c *Client) emptyMirror(ctx context.Context, glob string) (*Mirror, context
 
 // readView is Client.readAll for the mirror's files.
 func (m *Mirror) readView(ctx context.Context, round int, again func(error) bool) (*View, error) {
-	return m.client.readAll(ctx, selection{glob: m.glob, below: m.heals, root: m.keeper != nil}, round, again)
+	files := selection{glob: m.glob, below: m.heals, root: m.keeper != nil, instances: m.hasInstances}
+	return m.client.readAll(ctx, files, round, again)
 }
 
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
@@ -392,6 +400,8 @@ type selection struct {
 
 	onDisk bool // ask the node whether the files are durable: see View.onDisk
 	root   bool // also read the id that the cluster had before any recovery, into View.root
+
+	instances bool // ask the node for File.instance
 }
 
 // placeIn selects the part of the lock queue in dir that decides whether the entry with revision rev
@@ -445,9 +455,12 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 	onDisk := false
 	cur := &listCursor{
 		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
-		place: files.place, onDisk: files.onDisk,
+		place: files.place, onDisk: files.onDisk, instances: files.instances,
 	}
-	if files.below {
+	switch {
+	case files.instances: // an old node would ignore the field in a WALK
+		cur.verb = proto.Request_LIST
+	case files.below:
 		cur.verb = c.listVerb(files.glob)
 	}
 

@@ -156,7 +156,7 @@ func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
 // watchCursor returns the cursor for the mirror's changes after a revision.
 func (m *Mirror) watchCursor(rev int64) *conn.WatchCursor {
 	return &conn.WatchCursor{
-		Glob: m.glob, Below: m.heals && m.client.meansBelow(m.glob),
+		Glob: m.glob, Below: m.heals && m.client.meansBelow(m.glob), Instances: m.hasInstances,
 		From: rev + 1, Shown: rev, NoMove: true, Progress: m.keeper != nil,
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lineage"
+	"github.com/ha/doozer/internal/meta/services"
 )
 
 // DefaultSavedWait is the default of SavedCopy.Wait.
@@ -67,12 +68,12 @@ func (c *Client) WithCopy(saved SavedCopy) *Client {
 // closes. Pinned and a negative Keepalive have no effect. Without a usable copy and without Config.Patient,
 // it returns an error once saved.Wait has passed and an attempt to get the files has failed.
 func (cfg Config) SavedMirror(ctx context.Context, uri, glob string, saved SavedCopy) (*Mirror, error) {
-	return cfg.startSavedMirror(ctx, uri, glob, saved, nil)
+	return cfg.startSavedMirror(ctx, uri, glob, saved, mirrorOptions{})
 }
 
-// startSavedMirror is SavedMirror with a check, which may be nil.
+// startSavedMirror is SavedMirror with options.
 func (cfg Config) startSavedMirror(
-	ctx context.Context, uri, glob string, saved SavedCopy, check MirrorCheck[any],
+	ctx context.Context, uri, glob string, saved SavedCopy, opts mirrorOptions,
 ) (*Mirror, error) {
 	cfg.Pinned, cfg.Keepalive = false, max(cfg.Keepalive, 0)
 	c, err := cfg.open(ctx, uri)
@@ -80,7 +81,7 @@ func (cfg Config) startSavedMirror(
 		return nil, err
 	}
 	c.copies.failsFast = !cfg.Patient
-	m, err := c.WithCopy(saved).startWatchedMirror(ctx, glob, check)
+	m, err := c.WithCopy(saved).startWatchedMirror(ctx, glob, opts)
 	if err != nil {
 		c.Close()
 		return nil, err
@@ -262,7 +263,11 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 
 	var files []File
 	for f := range content.Files {
-		files = append(files, File{Path: f.Path, Value: f.Value, Rev: f.Rev})
+		file := File{Path: f.Path, Value: f.Value, Rev: f.Rev}
+		if k.mirror.hasInstances { // a copy may have only the values
+			file.instance = services.FieldsOf(f.Value)
+		}
+		files = append(files, file)
 	}
 	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
 	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(conn.Cluster), saved: content.Time}

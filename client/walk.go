@@ -20,6 +20,8 @@ type File struct {
 	Fields []byte // metadata of the latest change: see Origin and Event.Fields
 
 	Since
+
+	instance *proto.Instance // the node's reading of the value; set only for a Discovery
 }
 
 // Since says when a file was created, and how often it was written since then. Both numbers are 0
@@ -37,7 +39,9 @@ func (f *File) Origin() (at time.Time, author string) {
 }
 
 func newFile(r *conn.Reply) File {
-	return File{Path: r.Path, Value: r.Value, Rev: r.Rev, Fields: r.Origin, Since: Since{r.Created, r.Writes}}
+	return File{
+		Path: r.Path, Value: r.Value, Rev: r.Rev, Fields: r.Origin, Since: Since{r.Created, r.Writes}, instance: r.Instance,
+	}
 }
 
 // Walk returns the files that match glob, depth first and in byte order of the names. All of them
@@ -160,6 +164,8 @@ type listCursor struct {
 
 	place  *int64 // selects part of a lock's queue: see selection.place
 	onDisk bool   // ask the node whether the files are durable
+
+	instances bool // ask the node for Reply.Instance
 }
 
 func (l *listCursor) FillRequest(q *conn.Request) {
@@ -171,6 +177,9 @@ func (l *listCursor) FillRequest(q *conn.Request) {
 		q.Msg.Page = &proto.Page{After: new(l.last), Parts: new(int32(proto.Page_FILES))}
 	} else {
 		q.SetOffset(l.seen)
+	}
+	if l.instances {
+		q.Msg.Instances = &isTrue
 	}
 	if l.onDisk {
 		q.Msg.Durable = &isTrue

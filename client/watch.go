@@ -35,6 +35,8 @@ type Event struct {
 	Since // filled in only if the file was set
 
 	Previous *File // the file before the change; set by [Client.WatchPrevious] and [Client.PastChanges]
+
+	instance *proto.Instance // see File.instance
 }
 
 func newEvent(r *conn.Reply) Event { return newEventFrom(r, origin.Of(r.Origin)) }
@@ -47,7 +49,7 @@ func newEventFrom(r *conn.Reply, from origin.Origin) Event {
 		Del:   r.Has(proto.Response_DEL_EVENT),
 		More:  r.Has(proto.Response_MORE),
 		Time:  from.Time, Author: from.Author, Fields: r.Origin,
-		Since: Since{r.Created, r.Writes}, Previous: previousFile(r),
+		Since: Since{r.Created, r.Writes}, Previous: previousFile(r), instance: r.Instance,
 	}
 }
 

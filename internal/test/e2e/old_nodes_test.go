@@ -1,17 +1,23 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -92,4 +98,45 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	works(admin, fmt.Sprint("set /app/missing ", last))
 	_, err = old.c.Set(timed(t), "/app/other", last, nil)
 	assert.T(t, errors.Is(err, client.ErrOldNodes), err)
+}
+
+// A registration that runs for long waits for a new node, and says so. After a roll back, an unhealthy server
+// does not stay listed.
+func TestRegistrationBeforeTheUpgrade(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	const step = "upgrade the nodes first"
+	old := startNodeOf(t, released(t), nil, "old")
+	_, err := old.c.Register(timed(t), "web", "now", []byte("10.0.0.1:80"))
+	assert.T(t, errors.Is(err, client.ErrOldNodes) && strings.Contains(err.Error(), step), err)
+	_, err = old.c.Discover(timed(t), "web")
+	assert.T(t, errors.Is(err, client.ErrOldNodes), err)
+
+	var isSick atomic.Bool
+	check := client.HealthCheck{Interval: 10 * time.Millisecond, Run: func(context.Context) error {
+		if isSick.Load() {
+			return errors.New("its disk is full")
+		}
+		return nil
+	}}
+	r, err := client.Config{Patient: true}.RegisterInBackground(old.addr, "web", "library", []byte("10.0.0.1:80"), check)
+	assert.Equal(t, nil, err)
+	defer r.Close(t.Context())
+	poll.Until(t, "the registration names the step", func() bool { return errors.Is(r.Problem(), client.ErrOldNodes) })
+	flags := map[string][]string{"plain": nil, "anyway": {"-start-anyway"}, "replacing": {"-replace"}}
+	for id, flag := range flags {
+		args := slices.Concat([]string{"-a", old.addr, "register"}, flag, []string{"web/" + id, "10.0.0.1:80", "sleep", "600"})
+		startProgram(t, "doozer", nil, "register "+id, args...).logged(t, step)
+	}
+
+	next := startNodeOf(t, "doozerd", nil, "new", "-a", old.addr)
+	for _, id := range append(slices.Collect(maps.Keys(flags)), "library") {
+		awaitValue(t, old.c, "/services/web/"+id, "10.0.0.1:80")
+	}
+
+	next.Stop()
+	isSick.Store(true)
+	awaitValue(t, old.c, "/services/web/library", "")
+	poll.Until(t, "the step is named again", func() bool { return errors.Is(r.Problem(), client.ErrOldNodes) })
+	awaitValue(t, old.c, "/services/web/plain", "10.0.0.1:80")
 }

@@ -6,6 +6,7 @@ import base64
 import io
 import json
 import numbers
+import re
 import ssl
 import weakref
 from collections.abc import Sequence
@@ -27,6 +28,8 @@ MAX_WALK = 5000  # files in one answer; most answers reach the node's limit of 1
 LONG_VALUE = 2048  # characters of base64 from which transaction_body copies them
 
 Step = dict[str, Any]
+
+_QUEUE_ENTRY = re.compile(r"/[A-Z2-7]{26}-[^/]+$")  # matches the name of a session's file in the queue of a lock
 
 
 class File(NamedTuple):
@@ -102,11 +105,16 @@ def delete(path: str, rev: int = ANY) -> Step:
     return {"op": "del", "path": path, "rev": rev}
 
 
-def _has_compare_and_set(steps: Sequence[Step]) -> bool:
-    """Return whether a step writes or deletes a file with a revision. A program can make its own steps, and the node reports wrong ones."""
-    return isinstance(steps, (list, tuple)) and any(
-        isinstance(step, dict) and step.get("op") != "check" and isinstance(step.get("rev"), int) and step["rev"] > 0 for step in steps
-    )
+def _may_take_lock(path: object, deletes: bool) -> bool:
+    """Return whether a write may take a lock from its holder. A node of 1.11.0 would give that holder no time to stop."""
+    return isinstance(path, str) and (bool(_QUEUE_ENTRY.search(path)) or (deletes and path.startswith("/ctl/sess/")))
+
+
+def _needs_new_rules(step: Step) -> bool:
+    """Return whether a step is a compare-and-set, or may take a lock. A program can make its own steps, and the node reports wrong ones."""
+    if not isinstance(step, dict) or step.get("op") == "check":
+        return False
+    return (isinstance(step.get("rev"), int) and step["rev"] > 0) or _may_take_lock(step.get("path"), step.get("op") == "del")
 
 
 def _query_of_now(now: bool) -> Query:
@@ -219,6 +227,8 @@ class BaseClient:
 
     async def _write_file(self, method: str, path: str, query: Query, body: bytes | None, rev: int | None) -> int:
         url, headers = file_url("/v1/files", path), None
+        if _may_take_lock(path, method == "DELETE"):
+            query = {**query, **NEW_RULES}
         if rev is not None:
             check_rev(rev)
             if rev > 0:
@@ -231,7 +241,8 @@ class BaseClient:
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None, now: bool) -> int:
         check_steps(steps)
         note_milliseconds("timeout", timeout)
-        query = _query_of_now(now) or (NEW_RULES if _has_compare_and_set(steps) else None)
+        needs_new_rules = isinstance(steps, (list, tuple)) and any(map(_needs_new_rules, steps))
+        query = _query_of_now(now) or (NEW_RULES if needs_new_rules else None)
         headers = {"Content-Type": "application/json"}
         answer = await self._nodes.ask("POST", "/v1/txn", query, transaction_body(steps), headers, timeout or self.timeout, repeatable)
         return int(answer.json()["rev"])

@@ -230,8 +230,10 @@ func awaitReason(reason string) faultStep {
 	return func(tr *trial) error { return tr.awaitValues(ctl.Unhealthy+tr.dir+"server", reason) }
 }
 
+// delete deletes a file at once, even if a lock's holder would otherwise get time to stop.
 func (tr *trial) delete(path string) error {
-	return tr.await(func() error { return tr.admin.Del(tr.ctx, path, client.Clobber) })
+	ctx := client.WithHolder(tr.ctx, client.HolderStopped)
+	return tr.await(func() error { return tr.admin.Del(ctx, path, client.Clobber) })
 }
 
 func deleteFile(glob string) faultStep {
@@ -249,7 +251,7 @@ func overwriteLock(tr *trial) error {
 	if err != nil {
 		return err
 	}
-	_, err = tr.admin.Set(tr.ctx, f.Path, f.Rev, []byte("edited"))
+	_, err = tr.admin.Set(client.WithHolder(tr.ctx, client.HolderStopped), f.Path, f.Rev, []byte("edited"))
 	return err
 }
 

@@ -125,8 +125,8 @@ func planGuards(v store.View, user *rights.User, steps []store.Step) (checks []s
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Clobber})
 		}
 
-		if _, rev := v.Get(s.Path); rev == store.Missing && !isMissing {
-			g.isReplaced, _ = user.May(rights.Write, s.Path) // otherwise the step stays, and is denied
+		if _, rev := v.Get(s.Path); rev == store.Missing && !isMissing && len(s.Value) <= store.MaxValue {
+			g.isReplaced, _ = user.May(rights.Write, s.Path) // otherwise the step stays, and is refused
 		}
 		if g.isReplaced {
 			*s = store.Step{Kind: store.Check, Path: s.Path, Rev: s.Rev} // no later file can have that revision

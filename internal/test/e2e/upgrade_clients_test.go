@@ -46,7 +46,7 @@ func TestClientsOfBothReleasesThroughUpgrade(t *testing.T) {
 			rev, err := admin.Rev(limited)
 			assert.Equal(t, nil, err)
 			for _, name := range names {
-				_, err = admin.Wait(limited, consistency.Counters+name+"/count", rev+1)
+				_, err = admin.OneFile().Wait(limited, consistency.Counters+name+"/count", rev+1)
 				assert.Equal(t, nil, err)
 			}
 		}

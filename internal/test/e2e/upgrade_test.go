@@ -252,7 +252,7 @@ func TestReleasesKeepSessions(t *testing.T) {
 	startSessions("15s") // only the earlier sessions find a changed lease when they renew
 	started := set(t, nodes[0].c, "/started", client.Missing, "")
 	awaitRenewal := func(s *client.Session, after int64) (rev int64) {
-		ev, err := nodes[0].c.Wait(timed(t), "/ctl/sess/"+s.Name(), after+1)
+		ev, err := nodes[0].c.OneFile().Wait(timed(t), "/ctl/sess/"+s.Name(), after+1)
 		assert.Equal(t, nil, err)
 		assert.Tf(t, !ev.Del, "the cluster has ended a session, want a renewal")
 		return ev.Rev

@@ -55,7 +55,8 @@ func TestLockThatAnOutageReturnsHasOneHolder(t *testing.T) {
 		w.cut(clientHosts[:1], "abc", true)
 		limited, stop := context.WithTimeout(ctx, time.Second)
 		defer stop()
-		assert.T(t, errors.Is(w.admin.Del(limited, held.Path(), client.Clobber), client.ErrOutcomeUnknown))
+		atOnce := client.WithHolder(limited, client.HolderStopped)
+		assert.T(t, errors.Is(w.admin.Del(atOnce, held.Path(), client.Clobber), client.ErrOutcomeUnknown))
 		do(cutPower.on("abc"), start.on("abc"), reconnect.on(""), expectWhole.on(""), seconds(20))
 
 		_, err = w.load.clients[0].Commit(ctx, held.Check(new(client.Txn)))

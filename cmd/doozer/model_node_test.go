@@ -327,7 +327,7 @@ func (c *faultyConn) Write(b []byte) (int, error) {
 		if err := protobuf.Unmarshal(c.unsent[4:end], &q); err != nil {
 			return 0, err
 		}
-		if c.unsent = c.unsent[end:]; q.GetVerb() == proto.Request_TXN {
+		if c.unsent = c.unsent[end:]; q.GetVerb() == proto.Request_TXN || q.GetVerb() == proto.Request_COMMIT {
 			c.beforeTxn(&q)
 		}
 		if _, err := c.Conn.Write(proto.AppendFrame(nil, &q)); err != nil {

@@ -189,7 +189,7 @@ func TestRepeatedUndoContinues(t *testing.T) {
 				_, err := c.client.Commit(t.Context(), new(client.Txn).SetWithNote(path, client.Missing, []byte("x"), note))
 				assert.Equal(t, nil, err)
 			}
-			good, bad, writes = map[string]int{"old": 1}, good, n+1
+			good, bad, writes = map[string]int{"old": 1}, good, n
 		} else {
 			c.put(manyFiles(n, "/d", "x"))
 			_, err := c.client.Commit(t.Context(), new(client.Txn).DelRange(client.Range{Dir: "/d"}, client.Clobber))

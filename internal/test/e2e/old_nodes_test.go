@@ -53,7 +53,7 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	template := filepath.Join(t.TempDir(), "template")
 	assert.Equal(t, nil, os.WriteFile(template, []byte(`{{getv "/app/db-host"}}`), 0o600))
 	for _, line := range []string{
-		"get /app/db-host", "ls /app/db-host", "ls /app", "tree /app/db-host", "walk /app/**", "find /app/", "export /app",
+		"get /app/db-host", "ls /app/db-host", "ls /app", "tree /app/db-host", "walk /app/**", "find /app/", "export /app -",
 		"wait -r " + first + " /app/*", "template -once " + template + " " + template + ".out", "touch /app/db-host",
 		"cp /app /copy", "mv /copy /moved", "deldir -f /moved", "undo -f /moved", "rm /moved/db-host",
 		"lock /jobs/other true", "members", "status", "log /app",

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -95,7 +94,7 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	next := startNodeOf(t, "doozerd", admin, "new", "-a", old.addr)
 	awaitValue(t, old.c, ctl.NodeFile(next.id, ctl.Addr), next.addr)
 	assert.Equal(t, "/app/last", works(reader, "find /app"))
-	works(admin, fmt.Sprint("set /app/missing ", last))
+	works(admin, "set /app/missing "+works(admin, "put /joined true")) // the new node's history has this revision
 	_, err = old.c.Set(timed(t), "/app/other", last, nil)
 	assert.T(t, errors.Is(err, client.ErrOldNodes), err)
 }

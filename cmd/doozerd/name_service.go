@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -14,7 +16,10 @@ import (
 	"github.com/ha/doozer/peer"
 )
 
-const registerPause = 10 * time.Second // the pause between attempts to register
+const (
+	registerPause = 10 * time.Second // the pause between attempts to register
+	rewritePause  = time.Second      // the pause before the node's file is written again
+)
 
 // nameService is a node's client of the name service (DzNS): a cluster that stores the addresses of
 // other clusters. There, /ctl/ns/<cluster>/<id> has the address of each node, and /ctl/boot/<cluster>
@@ -113,29 +118,55 @@ func (n *nameService) keepRegistered(ctx context.Context, s peer.Started) {
 	}
 }
 
-// holdRegistration registers the node until ctx ends. If the registration is lost before, it
-// returns the reason.
+// holdRegistration registers the node until ctx ends, or the name service refuses it. It returns the reason.
+//
+// The node has no health check and obeys no drain, so it writes a plain file of its session. Unlike
+// client.Register, that also works at a name service which is upgraded after this cluster.
 func (n *nameService) holdRegistration(ctx context.Context, s peer.Started) (err error) {
 	defer n.explainError(&err)
 	// Patient makes Dial wait until the name service answers. The caller logs the end of the registration.
-	c, err := client.Config{Patient: true, TLS: n.tls, Log: slog.New(slog.DiscardHandler)}.Dial(ctx, n.uri)
+	cfg := client.Config{Patient: true, Persistent: true, TLS: n.tls, Log: slog.New(slog.DiscardHandler)}
+	c, err := cfg.Dial(ctx, n.uri)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	r, err := c.Register(ctx, ctl.Services+"/"+n.cluster, s.ID, []byte(s.Addr))
-	if err != nil {
-		return err
+	for {
+		session, err := c.NewSession(ctx)
+		if err == nil {
+			err = n.keepAddress(ctx, c, session, s)
+			closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+			_ = session.Close(closing) // otherwise the session expires
+			cancel()
+		}
+		if !errors.Is(err, client.ErrSessionLost) && !isTransient(err) || !wait.Sleep(ctx, rewritePause) {
+			return err
+		}
 	}
+}
 
-	n.log.Info("the name service knows this node", "cluster", n.cluster, "addr", s.Addr)
-	select {
-	case <-r.Done():
-		return r.Err()
-	case <-ctx.Done():
+// keepAddress writes the node's file, and again after each change. It returns only with an error.
+func (n *nameService) keepAddress(ctx context.Context, c *client.Client, session *client.Session, s peer.Started) error {
+	path := ctl.Services + "/" + n.cluster + "/" + s.ID
+	logKnown := sync.OnceFunc(func() {
+		n.log.Info("the name service knows this node", "cluster", n.cluster, "addr", s.Addr)
+	})
+	for {
+		rev, err := session.Set(ctx, path, client.Clobber, []byte(s.Addr))
+		if err == nil {
+			logKnown()
+			_, err = c.OneFile().Wait(ctx, path, rev+1)
+		}
+		if err != nil && (!isTransient(err) || !wait.Sleep(ctx, rewritePause)) {
+			return err
+		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	return r.Close(ctx)
+}
+
+// isTransient reports whether a failure of the name service ends without an operator.
+func isTransient(err error) bool {
+	return slices.ContainsFunc([]error{
+		client.ErrTooLate, client.ErrNoQuorum, client.ErrReadonly, client.ErrFull, client.ErrOutcomeUnknown,
+	}, func(transient error) bool { return errors.Is(err, transient) })
 }

@@ -139,3 +139,25 @@ func TestRegistrationBeforeTheUpgrade(t *testing.T) {
 	poll.Until(t, "the step is named again", func() bool { return errors.Is(r.Problem(), client.ErrOldNodes) })
 	awaitValue(t, old.c, "/services/web/plain", "10.0.0.1:80")
 }
+
+// A cluster can be upgraded before its name service, and its clients still find it. A node writes its address
+// again after the file or the session is gone.
+func TestNameServiceBeforeTheUpgrade(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	old := startNodeOf(t, released(t), nil, "old")
+	n := startNodeOf(t, "doozerd", nil, "new", "-b", "doozer:?ca="+old.addr, "-c", "shop")
+	path := ctl.Services + "/shop/" + n.id
+	awaitValue(t, old.c, path, n.addr)
+
+	session, _, err := old.c.Get(timed(t), ctl.Links+path)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, nil, old.c.Del(timed(t), path, client.Clobber))
+	awaitValue(t, old.c, path, n.addr)
+	assert.Equal(t, nil, old.c.Del(timed(t), ctl.Sessions+"/"+string(session), client.Clobber))
+	poll.Until(t, "another session has the file", func() bool {
+		owner, _, _ := old.c.Get(timed(t), ctl.Links+path)
+		return len(owner) > 0 && string(owner) != string(session)
+	})
+	awaitValue(t, old.c, path, n.addr)
+}

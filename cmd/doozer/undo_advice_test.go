@@ -21,7 +21,7 @@ func TestUndoOfADrainNamesUndrain(t *testing.T) {
 			status          int
 		}{
 			{"drain -f -host h1", "doozer undrain -host h1", cli.ExitUsage},
-			{"undrain -host h1", "doozer drain /services/api/a /services/web/a", 22},
+			{"undrain -host h1", "doozer drain /services/api/a /services/web/a", cli.ExitUsage},
 			{"drain -f web/a", "doozer undrain /services/web/a", cli.ExitUsage},
 			{"drain -new web/later", "doozer undrain /services/web/later", 22},
 		} {

@@ -8,12 +8,13 @@ import type { InstanceFile } from "./instance_fields.js";
 import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
+import type { Progress } from "./resumer.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
+import type { Selection } from "./selection.js";
 import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
-import { newFile, readFiles, type Selection } from "./walk.js";
-import type { Progress } from "./resumer.js";
+import { newFile, readFiles } from "./walk.js";
 import { changesOf, Watch, type InstanceChange } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time

@@ -26,9 +26,9 @@ import type { Event, Stream } from "./exchange.js";
 import type { InstanceFields } from "./instance_fields.js";
 import { watchesPath } from "./nodes.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
+import { queryOf, type Selection } from "./selection.js";
 import { sleep } from "./time.js";
 import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
-import { queryOf, type Selection } from "./walk.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
 const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.

@@ -1,9 +1,9 @@
-import { apiLevel, levelOfGlob } from "./api_level.js";
 import { ask } from "./ask.js";
 import type { Walk } from "./files.js";
 import type { InstanceFields, InstanceFile } from "./instance_fields.js";
 import type { Request } from "./nodes.js";
 import type { Requester } from "./requester.js";
+import { queryOf, type Selection } from "./selection.js";
 import { decode, valueIn } from "./values.js";
 
 /** A file in the answer to a walk, with its whole value as text or in base64. */
@@ -13,21 +13,6 @@ interface Listed {
   value?: string;
   base64?: string;
   instance?: InstanceFields;
-}
-
-/** The files that a walk or a watch asks for. */
-export interface Selection {
-  /** A glob, or a path, which stands for itself and all files below it. */
-  readonly glob: string;
-  /** A path without wildcards is that of a file, so it means the same at older nodes. */
-  readonly isOneFile?: boolean;
-  /** The node adds the fields of an instance to each file. */
-  readonly instances?: boolean;
-}
-
-/** Returns the query parameters that select files. */
-export function queryOf({ glob, isOneFile, instances }: Selection): { glob: string; api: number | undefined; instances?: number } {
-  return instances ? { glob, api: apiLevel, instances: 1 } : { glob, api: isOneFile ? undefined : levelOfGlob(glob) };
 }
 
 /** Returns a `File`, whose `text` is decoded from the value. */

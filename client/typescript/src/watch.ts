@@ -3,11 +3,11 @@ import { Inbox } from "./inbox.js";
 import type { InstanceFields } from "./instance_fields.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
+import { queryOf, type Selection } from "./selection.js";
 import { type Told, untilRightsChange } from "./sharing.js";
 import { after, sleep, within } from "./time.js";
 import { aloneTime, batchTime, longestBeat } from "./timeouts.js";
 import { valueIn } from "./values.js";
-import { queryOf, type Selection } from "./walk.js";
 
 const turn = 10; // milliseconds after which a busy reader lets other work run, such as the loss of a lock
 

@@ -39,9 +39,7 @@ func (rq *request) parseQuery(known ...string) *query {
 	method := rq.r.Method
 	reads := method == http.MethodGet || method == http.MethodHead
 	for name, given := range values {
-		switch isKnown := slices.Contains(known, name); {
-		case name == "api":
-			q.checkAPILevel()
+		switch isKnown := slices.Contains(known, name) || name == "api"; {
 		case !isKnown && name == "rev" && (method == http.MethodPut || method == http.MethodDelete):
 			q.fail("unknown parameter %q; the revision of a write is in the header If-Match", name)
 		case !isKnown:
@@ -52,19 +50,17 @@ func (rq *request) parseQuery(known ...string) *query {
 			q.fail("the parameter %s is empty: give it a value, or leave it out", name)
 		}
 	}
+	q.checkAPILevel()
 	return q
 }
 
-// apiLevel is the highest value of the parameter api, which every route takes. A client sends it with a request
-// that relies on a rule of that level, so that a node without the rule refuses the request.
-const apiLevel = 2
-
-// checkAPILevel fails if the request needs a newer node.
+// checkAPILevel fails if the request needs a newer node. Every route takes the parameter api. A client sends it
+// with a request that relies on a rule of that level, so that a node without the rule refuses the request.
 func (q *query) checkAPILevel() {
-	if level := q.number("api"); level > apiLevel {
+	if level := q.number("api"); level > proto.APILevel {
 		q.err = cmp.Or(q.err, api.WithReason(proto.ReasonOldNodes, &api.Problem{
 			Code: proto.Response_OTHER, Status: http.StatusNotImplemented,
-			Detail: fmt.Sprintf("the request needs api=%d, and this node has %d: upgrade the nodes first", level, apiLevel),
+			Detail: fmt.Sprintf("the request needs api=%d, and this node has %d: upgrade the nodes first", level, proto.APILevel),
 		}))
 	}
 }

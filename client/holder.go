@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -75,12 +76,6 @@ func holderIn(ctx context.Context) *holderNote {
 	return note
 }
 
-// holderRuns reports whether ctx has HolderRuns.
-func holderRuns(ctx context.Context) bool {
-	note := holderIn(ctx)
-	return note != nil && note.holder == proto.Request_RUNS
-}
-
 // addHolder adds the holder of ctx to a write that names none. It returns the note for the answer, or nil.
 func addHolder(ctx context.Context, q *conn.Request) *holderNote {
 	if !q.IsWrite() || q.Msg.Holder != nil {
@@ -100,14 +95,23 @@ func (n *holderNote) noteWait(r *conn.Reply) {
 	n.wait = max(n.wait, time.Duration(r.Lifetime)*time.Millisecond)
 }
 
-// mayTakeLock reports whether a step could take a lock, as far as its path tells. The name of an entry in a
-// queue is that of its session, a dash and a suffix.
-func mayTakeLock(kind proto.Step_Kind, file string, rev int64) bool {
-	switch {
-	case rev == Missing || !(&proto.CallStep{Kind: kind}).Changes():
+// mayTakeLock reports whether a step could take a lock whose holder needs time to stop, as far as its path and
+// the holder of ctx tell. The name of an entry in a queue is that of its session, a dash and a suffix. Only for
+// HolderRuns does that include the sessions whose names no library has generated.
+func mayTakeLock(ctx context.Context, kind proto.Step_Kind, file string, rev int64) bool {
+	if rev == Missing || !(&proto.CallStep{Kind: kind}).Changes() {
 		return false
-	case store.IsSession(file):
-		return kind == proto.Step_DEL
 	}
-	return kind == proto.Step_DEL_RANGE || strings.Contains(path.Base(file), "-")
+	takesAny := kind == proto.Step_DEL_RANGE || kind == proto.Step_DEL && store.IsSession(file)
+	dash := strings.IndexByte(path.Base(file), '-')
+	if !takesAny && (dash < 0 || store.IsSession(file)) {
+		return false
+	}
+	if note := holderIn(ctx); note != nil && note.holder != 0 {
+		return note.holder == proto.Request_RUNS
+	}
+	return takesAny || dash == sessionNameLen && ctl.LockByName(file) != ""
 }
+
+// sessionNameLen is the length of a session's generated name.
+const sessionNameLen = 26

@@ -45,15 +45,15 @@ func (c *Client) explainGuard(ctx context.Context, st *proto.Step, i int, err er
 	return conn.CallError(proto.Request_TXN, "", &own)
 }
 
-// takesLockAtOldNode reports whether an old node might take a lock for these steps without the time to stop that
-// ctx asks for.
+// takesLockAtOldNode reports whether an old node might take a lock for these steps from a holder that needs
+// time to stop.
 func (c *Client) takesLockAtOldNode(ctx context.Context, steps []*proto.Step) bool {
-	return holderRuns(ctx) && slices.ContainsFunc(steps, func(st *proto.Step) bool { return c.stepTakesLock(ctx, st) })
+	return slices.ContainsFunc(steps, func(st *proto.Step) bool { return c.stepTakesLock(ctx, st) })
 }
 
 // stepTakesLock reports whether a step may take a lock. It looks at the files only if the client's node is old.
 func (c *Client) stepTakesLock(ctx context.Context, st *proto.Step) bool {
-	if !mayTakeLock(st.GetKind(), st.GetPath(), st.GetRev()) {
+	if !mayTakeLock(ctx, st.GetKind(), st.GetPath(), st.GetRev()) {
 		return false
 	}
 	if !c.conns.Current().IsOld() || store.IsSession(st.GetPath()) {

@@ -49,7 +49,7 @@ func TestRequestFindsTheOnlyNewNode(t *testing.T) {
 		w, c := newMixedWorld(t, Config{}, "b:1", "c:1", "d:1", "e:1")
 		err := listPath(t.Context(), c)
 		assert.T(t, errors.Is(err, ErrOldNodes) && strings.Contains(err.Error(), "upgrade the nodes first"), err)
-		err = c.Del(WithHolder(t.Context(), HolderRuns), "/ctl/sess/s", Clobber)
+		err = c.Del(t.Context(), "/ctl/sess/s", Clobber)
 		assert.T(t, errors.Is(err, ErrOldNodes) && !errors.Is(err, ErrOutcomeUnknown), err)
 
 		w.upgrade("d:1", true)

@@ -132,7 +132,7 @@ func (c *Client) commitCall(ctx context.Context, t *Txn, counts bool) (conn.Repl
 // needsCommit reports whether a write needs the verb COMMIT. The other verbs do not notice a deletion. And a
 // node of release 1.11.0, which lacks COMMIT, would not give a lock's holder time to stop.
 func needsCommit(ctx context.Context, kind proto.Step_Kind, path string, rev int64) bool {
-	return conn.ComparesAndSets(kind, rev) || mayTakeLock(kind, path, rev) && holderRuns(ctx)
+	return conn.ComparesAndSets(kind, rev) || mayTakeLock(ctx, kind, path, rev)
 }
 
 // commitSteps commits t. With counts, the reply has the number of deleted files.

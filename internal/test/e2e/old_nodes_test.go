@@ -78,6 +78,13 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 		refuses(admin, line)
 	}
 	refuses(reader, "walk /app") // the node would deny an unknown verb to this user
+	for _, txn := range []*client.Txn{
+		new(client.Txn).Del(session, client.Clobber), new(client.Txn).Del(l.Path(), l.Token()),
+		new(client.Txn).DelRange(client.Range{Dir: "/jobs"}, client.Clobber),
+	} {
+		_, err := old.c.Commit(timed(t), txn)
+		assert.T(t, errors.Is(err, client.ErrOldNodes), err)
+	}
 	assert.Equal(t, nil, l.Err())
 	works(admin, "rm -now "+session)
 	<-l.Done()

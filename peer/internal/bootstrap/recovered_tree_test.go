@@ -308,12 +308,12 @@ func TestForkedRecoveredTree(t *testing.T) {
 	old := foundAt(t, 1000, members).Store
 	set(t, old, "/a/b", "1", "/a/c", "2", "/ctl/sess/x", "3", "/ctl/err", "4", "/a/b", "5", "/ctl/lease", "3s")
 	next := foundersOf("A", "B", "C")
-	me := identityOf(next[0])
+	me, now := identityOf(next[0]), time.Now()
 	var trees []map[string]store.File
 	for _, tree := range []oldTree{treeOf(old.View()), treeIn(old)} {
 		s := continueTree(tree, 5000, next, registry.NewFiles(me), new(recovery.RecoveredCluster))
 		assert.Equal(t, tree.store, s.old)
-		o, err := s.build(store.Config{}, me, time.Now())
+		o, err := s.build(store.Config{}, me, now)
 		assert.Equal(t, nil, err)
 		files := make(map[string]store.File)
 		for f := range treeOf(o.Store.View()).files {

@@ -68,3 +68,20 @@ func TestRegisterWhereNoMarkCanBe(t *testing.T) {
 		})
 	}
 }
+
+// A rule keeps a server from moving its file after a plain write of a drain mark. It must not stay listed.
+func TestRefusedRegistrationUnlistsDrainedServer(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := newShop(t, serviceRules)
+		registerService(t, dialClient(t, s.config(), s.addr), "a", "10.0.0.1")
+		s.setRules("read /services/**")
+		drain := new(Txn).Set(markOfA, Clobber, nil).Set("/services/web/a", Clobber, []byte("10.0.0.1"))
+		_, err := s.admin.Commit(t.Context(), drain)
+		assert.Equal(t, nil, err)
+		expectServices(t, s.admin, "/services/web")
+
+		assert.Equal(t, nil, s.admin.Del(t.Context(), markOfA, Clobber))
+		s.setRules(serviceRules)
+		expectServices(t, s.admin, "/services/web", "a 10.0.0.1")
+	})
+}

@@ -254,9 +254,10 @@ browser:
 clients:
 	$(GO) -C $(EXT) $(TEST) $(if $(SHORT),$(SHORT) -run '$(CLIENTS_SHORT)') $(call tests_in,$(abspath $(EXT)/clients))
 
-# Run the tests of these clients that `make test` leaves out, each in its short form.
+# Run the tests of these clients that `make test` leaves out, each in its short form, and the nodes' rules with all clients.
 more-clients:
 	$(GO) -C $(EXT) $(TEST) -short -skip '$(CLIENTS_SHORT)' ./clients
+	$(GO) -C $(EXT) $(TEST) ./rules
 
 # Test the alerts, the programs of doc/recipes.md and the benchmark. With FOR_CI, the benchmark only checks its published tables.
 modules:

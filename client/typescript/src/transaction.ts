@@ -26,12 +26,23 @@ interface FileWrite {
 /** Returns the parameters for the option `now`. */
 export const queryOfNow = (now: boolean | undefined): Query => (now ? { now: 1, api: apiLevel } : {});
 
-const isCompareAndSet = (step: Step): boolean => ["set", "set-persistent", "del"].includes(step?.op) && step.rev > 0;
+/** Matches the path of a session's file in the queue of a lock. */
+const queueEntry = /\/[A-Z2-7]{26}-[^/]+$/;
+
+/** Reports whether a write may take a lock from its holder. A node of release 1.11.0 would give that holder no time to stop. */
+function mayTakeLock(path: unknown, deletes: boolean): boolean {
+  return typeof path === "string" && (queueEntry.test(path) || (deletes && path.startsWith("/ctl/sess/")));
+}
+
+/** Reports whether a step is a compare-and-set, or may take a lock. A program can make its own steps, and the node reports wrong ones. */
+function needsNewNode(step: Step): boolean {
+  return ["set", "set-persistent", "del"].includes(step?.op) && (step.rev > 0 || mayTakeLock(step.path, step.op === "del"));
+}
 
 /** Commits the steps, and returns the revision. */
 export async function commitSteps(client: Asking, steps: Step[], { note, now, ...more }: Sending): Promise<number> {
   const headers = { "Content-Type": "application/json", ...(note && { "Doozer-Note": note.toBase64() }) };
-  const query = { api: Array.isArray(steps) && steps.some(isCompareAndSet) ? apiLevel : undefined, ...queryOfNow(now) };
+  const query = { api: Array.isArray(steps) && steps.some(needsNewNode) ? apiLevel : undefined, ...queryOfNow(now) };
   const answer = await ask(client, "POST", "/v1/txn", query, { ...more, body: JSON.stringify({ steps }), headers });
   return ((await answer.json()) as { rev: number }).rev;
 }
@@ -44,8 +55,9 @@ function conditionOf(rev: number): Record<string, string> {
 /** Writes or deletes one file unless it has changed after `rev`, and returns the new revision. */
 export async function compareAndWrite(client: Asking, path: string, rev: number | undefined, { method, query, ...more }: FileWrite): Promise<number> {
   if (rev !== undefined) checkRev(rev);
-  const since = rev !== undefined && rev > 0 ? { since: rev, api: apiLevel } : undefined;
+  const since = rev !== undefined && rev > 0 ? rev : undefined;
+  const full = since || mayTakeLock(path, method === "DELETE") ? { ...query, since, api: apiLevel } : query;
   const headers = rev === undefined || since ? {} : conditionOf(rev);
-  const answer = await ask(client, method, fileURL("/v1/files", path), since ? { ...query, ...since } : query, { ...more, headers });
+  const answer = await ask(client, method, fileURL("/v1/files", path), full, { ...more, headers });
   return ((await answer.json()) as { rev: number }).rev;
 }

@@ -29,6 +29,9 @@ type dailyWork struct {
 	t           *testing.T
 	db          *client.Client // of the user
 	admin, user *tab
+
+	session *client.Session    // of the user
+	leader  *client.Leadership // of that session, in the directory that is deleted
 }
 
 // startDailyWork starts the node and the client, but opens no tab.
@@ -173,9 +176,10 @@ func (d *dailyWork) deleteFile() {
 
 func (d *dailyWork) downloadDirectory() {
 	b := d.user
-	session, err := d.db.NewSession(d.t.Context())
+	var err error
+	d.session, err = d.db.NewSession(d.t.Context())
 	assert.Equal(d.t, nil, err)
-	_, err = d.db.Election("/app/old/workers").Campaign(d.t.Context(), session, []byte("10.0.0.1:80"))
+	d.leader, err = d.db.Election("/app/old/workers").Campaign(d.t.Context(), d.session, []byte("10.0.0.1:80"))
 	assert.Equal(d.t, nil, err)
 	b.visit("#/shared")
 	b.endStep("directory")
@@ -193,6 +197,14 @@ func (d *dailyWork) downloadDirectory() {
 func (d *dailyWork) deleteDirectory() {
 	b := d.user
 	b.untilSays(".rows", "10.0.0.1:80")
+	b.press("Delete")
+	b.press("Delete 4 files")
+	b.untilSays("#file .notice", "This would take a lock from a program that may still run.")
+
+	_, err := d.session.Set(d.t.Context(), "/app/old/workers/a", client.Missing, []byte("10.0.0.2:80"))
+	assert.Equal(d.t, nil, err)
+	assert.Equal(d.t, nil, d.leader.Resign(d.t.Context()))
+	b.untilSays(".rows", "10.0.0.2:80")
 	b.press("Delete")
 	b.until(text(".confirm h2"), "Delete 4 files below /app/old?")
 	b.untilSays(".confirm", "Sessions own 1 file")

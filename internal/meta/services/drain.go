@@ -64,7 +64,7 @@ const maxEarlier = 3
 
 // NewDrain returns the drain of a host, or by name if host is "". A ttl of 0 means none.
 func NewDrain(host, alias, reason string, ttl time.Duration) Drain {
-	d := Drain{Drain: proto.Drain{Host: host, Alias: alias, DrainCause: proto.DrainCause{Reason: reason}}, isNew: true}
+	d := Drain{Host: host, Alias: alias, Reason: reason, isNew: true}
 	if ttl > 0 {
 		d.TimeLeftMS = new(ttl.Milliseconds())
 	}

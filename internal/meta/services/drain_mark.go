@@ -91,7 +91,7 @@ func (r *Record) Drains() Drains {
 	written := origin.Of(mark.Fields)
 	user, _ := written.Client()
 	cause := proto.DrainCause{Reason: string(mark.Value), By: written.Author, Time: written.Time}
-	whole := Drain{Drain: proto.Drain{DrainCause: cause, TimeLeftMS: r.markTimeLeftMS()}, writers: []string{user}}
+	whole := Drain{DrainCause: cause, TimeLeftMS: r.markTimeLeftMS(), writers: []string{user}}
 
 	note := string(origin.Note(mark.Fields))
 	kind, list, _ := strings.Cut(note, "\n")
@@ -119,9 +119,9 @@ func parseDrainList(text string, whole Drain, age time.Duration) (all Drains) {
 		return nil
 	}
 	for _, listed := range list.Drains {
-		d := Drain{Drain: proto.Drain{
+		d := Drain{
 			Host: listed.Host, Alias: listed.Alias, DrainCause: listed.parse(whole.Reason), TimeLeftMS: whole.TimeLeftMS,
-		}}
+		}
 		if listed.IsNew {
 			d.By, d.Time, d.writers = whole.By, whole.Time, whole.writers
 		} else if len(listed.Writers) > 0 {

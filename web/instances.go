@@ -24,10 +24,10 @@ type registrationAnswer struct {
 // registerInstance lists or unlists an instance of a service. The body is the registered value.
 func (rq *request) registerInstance() error {
 	path, q := rq.parseFileOrParameter("session", "check", "since", "take", "keep", "dry-run")
-	r := &services.Registration{Path: path, Registration: proto.Registration{
-		Check: proto.CheckResult(q.values.Get("check")), Since: q.number("since"),
+	r := &services.Registration{
+		Path: path, Check: proto.CheckResult(q.values.Get("check")), Since: q.number("since"),
 		Take: proto.Take(q.values.Get("take")), Keep: q.flag("keep"), DryRun: q.flag("dry-run"),
-	}}
+	}
 	if !r.DryRun || q.values.Has("session") {
 		r.Session = q.session()
 	}

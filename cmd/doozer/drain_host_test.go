@@ -99,6 +99,22 @@ func TestUndrainHostBeforeItsServersAreBack(t *testing.T) {
 	})
 }
 
+func TestDrainedHostListsNoServerWithANewName(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.registerAll(t, "web/other h2:1")
+		first, err := c.dialServer(t).Register(t.Context(), "web", "first", []byte("h1:1"))
+		assert.Equal(t, nil, err)
+		c.expect(t, 0, "drain -m RAM -ttl 60 -host h1")
+		assert.Equal(t, nil, first.Close(t.Context()))
+
+		c.registerAll(t, "web/second h1:1")
+		c.expect(t, 0, "services web/second", ` drained .* RAM \(by .*host h1, \S+ left\)$`)
+		time.Sleep(2 * time.Minute)
+		c.expect(t, 0, "services web/second", " no-check ")
+	})
+}
+
 // A job drains a machine, upgrades its packages from 1.8.0, and undrains it.
 func TestUndrainHostDeletesMarksOfOlderReleases(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
@@ -159,6 +175,7 @@ func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
 		server.Close()
 		time.Sleep(30 * time.Second)
 		c.expect(t, 0, "drain -host "+machine, "web/hosted also has the drain of the host 10.0.0.9")
+		c.expect(t, 0, "undrain -host "+machine, "web/hosted stays drained by the drain of the host 10.0.0.9")
 
 		server = c.dialServer(t)
 		_, err = server.Register(t.Context(), "/services/web", "slow", []byte("10.0.0.1:80"))
@@ -167,8 +184,7 @@ func TestUndrainHostByItsOtherNameBeforeItsServersAreBack(t *testing.T) {
 		server.Close()
 		time.Sleep(30 * time.Second)
 		c.expect(t, 0, "drain -host 10.0.0.1")
-		c.expect(t, 0, "undrain -host "+machine, `\A/services/web/slow is not drained, and no server is registered\n[^/]`,
-			"web/hosted stays drained by the drain of the host 10.0.0.9")
+		c.expect(t, 0, "undrain -host "+machine, `\A/services/web/slow is not drained, and no server is registered\n[^/]`)
 		c.expect(t, 22, "undrain -host "+machine, "leaves out 1 instance without a known address, such as /services/web/hosted")
 	})
 }

@@ -54,7 +54,7 @@ func TestElectionGuide(t *testing.T) {
 	awaitBatch(b)
 
 	b.Signal(syscall.SIGSTOP)
-	_, err := admin.Commit(timed(t), new(client.Txn).Del(lockFile, client.Clobber))
+	_, err := admin.Commit(client.WithHolder(timed(t), client.HolderStopped), new(client.Txn).Del(lockFile, client.Clobber))
 	assert.Equal(t, nil, err)
 	awaitBatch(c)
 	b.logged(t, "revision mismatch")

@@ -2,7 +2,7 @@
 
 .PHONY: test test-rest test-all test-ci tools lint lint-modules sources etcd-users unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients more-clients bench bench-peers bench-regions scale
+.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients more-clients rules bench bench-peers bench-regions scale
 
 # staticcheck must be built by the Go whose code it reads. The name of its folder is its own version.
 STATICCHECK := bin/test/$(firstword $(subst :, ,$(shell $(GO) env GOVERSION)))/v0.8.2/staticcheck
@@ -73,11 +73,11 @@ CLIENTS_SHORT := Rules|Timers|Slips|FirstProgram|Package|Discover|FindsCluster|S
 PARTS      := compile 'unit sim sources mutants kubernetes' programs e2e clients browser
 LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
-ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients etcd-users
-CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api' more-clients
+ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients rules etcd-users
+CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api' more-clients rules
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
-	-needs more-clients=python3,node -needs browser=chromium,chromium-browser,google-chrome
+	-needs more-clients=python3,node -needs rules=python3,node -needs browser=chromium,chromium-browser,google-chrome
 
 # The Debian packages with the tools that some parts need.
 TOOLS := bind9-dnsutils chromium curl dbus dnsmasq-base etcd-client etcd-server fish gcc git gunicorn haproxy iproute2 jq libc6-dev lintian man-db mypy nginx openssl perl prometheus python3 python3-etcd3 python3-gevent python3-pytest python3-uvloop python3-venv rpm shellcheck spin systemd unbound zsh
@@ -257,6 +257,9 @@ clients:
 # Run the tests of these clients that `make test` leaves out, each in its short form, and the nodes' rules with all clients.
 more-clients:
 	$(GO) -C $(EXT) $(TEST) -short -skip '$(CLIENTS_SHORT)' ./clients
+
+# Run the table of each rule that the nodes decide, with all clients.
+rules:
 	$(GO) -C $(EXT) $(TEST) ./rules
 
 # Test the alerts, the programs of doc/recipes.md and the benchmark. With FOR_CI, the benchmark only checks its published tables.

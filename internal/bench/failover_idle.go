@@ -215,7 +215,7 @@ func (r *onsetRun) startWaitsInGo(waits *group, program int) {
 	start(r.calls, func(ctx context.Context, c doozerClient) error {
 		_, rev, err := c.Get(ctx, idleFile)
 		if err == nil {
-			_, err = c.Wait(ctx, idleFile, rev+1)
+			_, err = c.OneFile().Wait(ctx, idleFile, rev+1)
 		}
 		return err
 	})

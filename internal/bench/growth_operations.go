@@ -238,7 +238,7 @@ func watchOld(n *growthNode, changes int) (operation, error) {
 
 	last, err := n.Set(n.ctx, "/watched", client.Clobber, nil)
 	return func(int) error {
-		w, err := n.Watch(n.ctx, "/watched", first+1)
+		w, err := n.OneFile().Watch(n.ctx, "/watched", first+1)
 		if err != nil {
 			return err
 		}

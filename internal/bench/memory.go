@@ -43,7 +43,7 @@ func (b *bench) measureMemory(ctx context.Context, t *table) error {
 				defer clients[i].Close()
 			}
 			for w := range more.watches {
-				if _, err := clients[i].Watch(ctx, fmt.Sprintf("/idle/%d/%d/%d", i, more.watches, w), 0); err != nil {
+				if _, err := clients[i].OneFile().Watch(ctx, fmt.Sprintf("/idle/%d/%d/%d", i, more.watches, w), 0); err != nil {
 					return err
 				}
 			}

@@ -54,7 +54,7 @@ Otherwise /ctl/unhealthy/<path> says why.
   command keeps running, and is registered again.
 - Without -start-anyway, the command starts only when the cluster serves, and
   allows the registration. After the start, doozer reports a refusal, and keeps
-  trying. It also waits while all nodes run a release before 1.12.0.
+  trying. It also waits while all nodes are too old for it.
 - If another process has registered the path, the command starts first. It takes
   the path over when it has run for 3 s, and passes its checks. With the same
   address, or an unusable one, it waits until the path is free.

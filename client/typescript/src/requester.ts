@@ -1,4 +1,4 @@
-import type { File, Walk } from "./files.js";
+import type { File } from "./files.js";
 import type { Asker } from "./resumer.js";
 import type { SeenChanges } from "./seen.js";
 import type { Sharing } from "./sharing.js";
@@ -9,7 +9,6 @@ export interface Requester extends Asker {
   readonly sharing: Sharing;
   readonly seenChanges: SeenChanges;
   get(path: string): Promise<File>;
-  walk(glob: string): Promise<Walk>;
   send(steps: Step[], repeatable: boolean, timeout?: number, note?: Uint8Array): Promise<number>;
 }
 

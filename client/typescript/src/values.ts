@@ -24,13 +24,10 @@ export function encode(value: Value): Uint8Array {
 /** Is `encode` for bytes that no program gets. They may share their buffer with others, which saves its allocation. */
 export const encodeToSend = (value: Value): Uint8Array => (buffers && typeof value === "string" ? buffers.from(checkText(value)) : encode(value));
 
-/**
- * Returns text as people save it: in UTF-8, or in UTF-16 with a byte order mark. The mark is removed, and line ends stay. `ofUTF16` has
- * options for the decoder of UTF-16.
- */
-export function decode(value: Uint8Array, ofUTF16?: { fatal: boolean }): string {
-  if (value[0] === 0xff && value[1] === 0xfe) return new TextDecoder("utf-16le", ofUTF16).decode(value);
-  if (value[0] === 0xfe && value[1] === 0xff) return new TextDecoder("utf-16be", ofUTF16).decode(value);
+/** Returns text as people save it: in UTF-8, or in UTF-16 with a byte order mark. The mark is removed, and line ends stay. */
+export function decode(value: Uint8Array): string {
+  if (value[0] === 0xff && value[1] === 0xfe) return new TextDecoder("utf-16le").decode(value);
+  if (value[0] === 0xfe && value[1] === 0xff) return new TextDecoder("utf-16be").decode(value);
   utf8 ??= new TextDecoder();
   return utf8.decode(value);
 }

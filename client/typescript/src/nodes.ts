@@ -451,6 +451,9 @@ export class Nodes {
         lane.servedAt = performance.now();
         if (!r.stream) this.silence.end();
       }
+      if (outcome.kind === "refused" && isOldNodes(outcome.error) && this.choice.hasOneAddress) {
+        await this.retireConnections(index, outcome.headers, r); // Behind a load balancer, the next connection may reach a newer node.
+      }
       return outcome;
     } catch (why) {
       exchange.close();
@@ -476,6 +479,11 @@ export class Nodes {
     this.choice.noteFailure(node);
     if (!error.status || !this.choice.takeRedial(isRenewal(r), r.isUrgent)) return;
     this.names.rotate(turn);
+    await this.retireConnections(node, headers, r);
+  }
+
+  /** Closes the idle connections that may lead to the node that has refused `r` with these headers. */
+  private async retireConnections(node: number, headers: Fields | undefined, r: Request): Promise<void> {
     await (this.transport ?? this.fetch).retire?.(this.urls[node]!, headers?.get(nodeHeader) ?? undefined, isRenewal(r));
   }
 

@@ -13,15 +13,18 @@ Math.random = () => 0.05; // for short pauses between attempts
 const admin = new Client(newNode, { timeout: 60_000 });
 const step = /runs a release before 1\.12\.0: upgrade the nodes first, and then the libraries/;
 
-/** Starts an address that leads to the new node. Its method `leadTo` replaces that node, as a restart with another release does. */
+/**
+ * Starts an address that leads to the new node. Its method `leadTo` replaces that node, as a restart with another release does. With
+ * `keepsOpen`, only new connections reach the other node, as behind a load balancer.
+ */
 async function startAddress() {
   let target = new URL(newNode);
   const open = new Set();
   const server = createServer((socket) => open.add(pipeline(socket, dial(Number(target.port), target.hostname), socket, () => open.delete(socket))));
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  const leadTo = (url) => {
+  const leadTo = (url, { keepsOpen = false } = {}) => {
     target = new URL(url);
-    for (const socket of open) socket.destroy();
+    if (!keepsOpen) for (const socket of open) socket.destroy();
   };
   return { url: `http://127.0.0.1:${server.address().port}`, leadTo };
 }
@@ -111,6 +114,17 @@ async function checkRollback() {
   await db.close();
 }
 
-for (const test of [checkNewCalls, checkOldCalls, checkRollback]) await test();
+/** Behind a load balancer, a call that is repeated leaves the old node. */
+async function checkBalancer() {
+  const address = await startAddress();
+  const db = connect(address.url);
+  address.leadTo(oldNode);
+  await assert.rejects(db.walk("/old"), { reason: "OLD_NODES" });
+  address.leadTo(newNode, { keepsOpen: true });
+  await until("the new node answers", () => db.walk("/old").catch((why) => assert.equal(why.reason, "OLD_NODES")));
+  await db.close();
+}
+
+for (const test of [checkBalancer, checkNewCalls, checkOldCalls, checkRollback]) await test();
 await admin.close();
 console.log("all is well");

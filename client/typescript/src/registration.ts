@@ -121,7 +121,11 @@ export class Registration<C extends Requester = WholeClient> {
   async #report(): Promise<void> {
     const { client, monitor, reported } = this;
     const { signal } = this.closed;
-    if (!this.session || this.session.state === "ended") this.session = await Session.begin(client, { persistent: true }, true, signal);
+    if (!this.session || this.session.state === "ended") {
+      this.watching?.end.abort(); // The cluster may have been replaced by one with other revisions.
+      this.watching = undefined;
+      this.session = await Session.begin(client, { persistent: true }, true, signal);
+    }
     const { session, value } = this;
     if (signal.aborted) return session.close(); // `close` ran while the session was beginning, and so could not close it.
 

@@ -105,5 +105,11 @@ await admin.set("/kept/a", "second");
 await until("it has the new value", () => new TextDecoder().decode(kept.value) === "second");
 for (isHealthy of [false, true]) await until("it follows its health", () => kept.outcome.listed === isHealthy);
 assert.deepEqual([await hasText("second"), requests], [true, Array(3).fill("PUT /v1/instances/kept/a")]);
+
+// A new session gets a new watch, because a replaced cluster can have other revisions.
+const { watching } = kept;
+kept.session.lose();
+await until("it has a new watch", () => kept.watching && kept.watching !== watching);
+assert.ok(watching.end.signal.aborted);
 await kept.close();
 console.log("all is well");

@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import http.server
 import json
+import math
 import random
 import socket
 import threading
@@ -23,7 +24,7 @@ import doozer
 from doozer import _attempt_rules, _election_check, _failover, _nodes
 from doozer._failover import Failover, Failure, Lateness
 from doozer._inbox import Budget, Inbox
-from doozer._request import Request
+from doozer._request import Request, old_node_error
 from doozer._session import _Doubt
 from doozer._stamps import Claim
 from doozer._threads import Threads
@@ -321,6 +322,19 @@ def check_error_names_cause() -> None:
     failover.note([(0, Failure("not sent", cause))], 9)
     failover.note([(0, Failure("not sent", doozer.Unavailable("no time")))], 10)
     assert failover.error_after(1) is cause
+
+
+def check_old_node() -> None:
+    """While one node is old and the other is down, a request keeps its whole timeout, and asks both again."""
+    failover = Failover(Request("GET", "/v1/walk", {}, {}, None, 10, True), 10)
+    old, down = Failure.of_answer(old_node_error("A"), False), Failure("not sent", doozer.Unavailable("down"))
+    failover.count = 2
+    failover.note([(0, old), (1, down)], 0)
+    assert failover.late_end == math.inf and not failover.too_late and failover.useless == {0}
+    assert failover.error_after(2).reason == "OLD_NODES"
+    failover.note([(0, down)], 1)  # The old node restarts, perhaps with a new release.
+    assert failover.error_after(3) is down.error
+    assert THREADS.submit(failover.note, [(0, old), (1, old)], 2).exception() is old.error
 
 
 def check_failures_at_one_address() -> None:

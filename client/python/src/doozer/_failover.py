@@ -99,7 +99,7 @@ from collections.abc import Collection, Sequence
 from math import ceil, inf
 from typing import Literal, NamedTuple
 
-from ._errors import FINAL, OLD_NODES, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable
+from ._errors import FINAL, OLD_NODES, OUTAGES, DoozerError, Locked, NotFound, OutcomeUnknown, TooLate, Unavailable, error_of
 from ._request import Request
 from ._stream import NoAnswer
 from ._timeouts import (
@@ -180,12 +180,18 @@ class Failover:
         self.count = 1  # the number of node addresses that the request can try
         self.misses = 0  # the number of attempts that a proxy has answered in place of a node
         self.end = end  # the deadline of the request
-        self.too_late: dict[int, DoozerError] = {}  # the errors of the kind "too late", by node
+        self.too_late: dict[int, DoozerError] = {}  # by node: the error of each node whose history does not reach back far enough
         self.late_end = inf  # until when other nodes are asked after the first entry in too_late
+        self._too_old: dict[int, DoozerError] = {}  # by node: the error of each node whose release lacks a rule that the request needs
         self._last: DoozerError | None = None
         self._refusal: DoozerError | None = None  # the error in the latest answer, if it explains an outage
         self._may_be_done: bool = bool(earlier and (earlier._doubt or earlier._may_be_done))  # true if a node may have applied the write
         self._doubt: OutcomeUnknown | None = None  # the error of the first attempt with this id that may have applied the write
+
+    @property
+    def useless(self) -> set[int]:
+        """The nodes that have shown that they cannot serve this request, so that they get no hedge."""
+        return {*self.too_late, *self._too_old}
 
     def is_settled_by(self, failure: Failure, is_hedge: bool) -> bool:
         """Return whether a failure is the final result of the request, regardless of its other attempts."""
@@ -218,16 +224,21 @@ class Failover:
         if kind == "not sent" and now >= self.end and error.__cause__ is None and self._last and self._last.__cause__ is not None:
             return  # This attempt had no time to begin. Keep the earlier error, which names the cause.
         self._last = error
+        self._too_old.pop(node, None)  # A later round may find the node upgraded.
         self.misses += (kind == "refused" and not error.status) or isinstance(error.__cause__, NoAnswer)
         if kind in ("refused", "recorded"):
             if error.status not in (0, 503) and not (error.status == 504 and self._repeatable):
                 raise error
             self._refusal = error if isinstance(error, Unavailable) else None
         elif kind == "too late":
-            self.too_late[node], self._refusal = error, None
-            self.late_end = min(self.late_end, now + LATE_TIME)
-            if len(self.too_late) >= self.count:
-                raise self._too_late_error()
+            self._refusal = None
+            if error.reason == OLD_NODES:
+                self._too_old[node] = error
+            else:
+                self.too_late[node] = error
+                self.late_end = min(self.late_end, now + LATE_TIME)
+            if len(self.useless) >= self.count:
+                raise next(iter(self.too_late.values()), error)  # The caller can act on the answer of a node that has understood the request.
         elif kind == "unknown" and not self._repeatable:
             raise OutcomeUnknown(error.detail) from error.__cause__
         else:
@@ -235,17 +246,15 @@ class Failover:
             if self._refusal and now >= self.end:
                 self._last = self._refusal  # Report the node's refusal, because it is more useful than a timeout.
 
-    def _too_late_error(self) -> DoozerError:
-        """Prefer the answer of a node that has understood the request, because the caller can act on it."""
-        return min(self.too_late.values(), key=lambda error: error.reason == OLD_NODES)
-
     def error_after(self, rounds: int) -> DoozerError:
         """Return the error for a request that has run out of attempts. rounds is how often it has tried all nodes."""
         if self._doubt is not None:
             return self._doubt
         if self.too_late and rounds >= 2:
-            return self._too_late_error()
+            return next(iter(self.too_late.values()))
         last = self._last or Unavailable("no time to ask a node")
+        if old := next(iter(self._too_old.values()), None):  # The nodes that did not answer may be new, so this is only the likely cause.
+            last = error_of(old.status, old.code, f"no newer node has served the request, and {old.detail}", old.reason)
         return OutcomeUnknown(last.detail, last.code, last.status) if self._may_be_done else last
 
 

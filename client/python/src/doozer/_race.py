@@ -148,7 +148,7 @@ class Race(Generic[T]):
         if not attempts or now >= self._failover.end or not self._failover.may_hedge_after([failure for _, failure in failures]):
             return
 
-        useless = [*self._failover.too_late, *(node for node, failure in failures if failure.kind == "too late")]
+        useless = [*self._failover.useless, *(node for node, failure in failures if failure.kind == "too late")]
         view = View(now, attempts, choice.order_of_hedges(), choice.crowd.spread, useless)
         self._hedging = self._hedging or Hedging(choice.lateness, choice.redials, self._request, random.uniform(0.5, 1.5), self._node, self._begun)
         step = self._hedging.plan(view)

@@ -68,10 +68,21 @@ def check_drain(db: doozer.Client, ask: Any) -> None:
         until(lambda: listed() == ["a:2"])
 
 
+def check_assignment(db: doozer.Client, ask: Any) -> None:
+    """An assigned value is reported, and replaces one that the program has written."""
+    with db.register("web", "a", "a:1") as server:
+        db.set(PATH, "a:2")
+        until(lambda: server.value == b"a:2")
+        ask.reset_mock()
+        server.value = "a:3"
+        until(lambda: listed() == ["a:3"])
+        assert server.value == b"a:3" and reports(ask) == ["/v1/instances" + PATH]
+
+
 logging.getLogger("doozer").setLevel(logging.ERROR)
 with doozer.Client(URL, timeout=60) as admin:
     admin.set("/ctl/lease", "600s")
-    for check in check_one_request, check_drain:
+    for check in check_one_request, check_drain, check_assignment:
         with doozer.Client(URL, timeout=60) as client, mock.patch.object(client._nodes, "ask", wraps=client._nodes.ask) as spy:
             check(client, spy)
 print("all is well")

@@ -22,7 +22,7 @@ from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
 from ._slips import check_seconds
 from ._timeouts import RECONNECT_PAUSE
-from ._values import value_in
+from ._values import Value, encode, value_in
 from ._watch import BaseWatch, watch_file
 
 log = logging.getLogger(__package__)
@@ -61,7 +61,7 @@ class BaseRegistration:
     """The code that Registration and AsyncRegistration share."""
 
     def __init__(self, client: RegisteringClient, path: str, value: bytes) -> None:
-        self.client, self.path, self.value = client, path, value
+        self.client, self.path, self._value = client, path, value
         self.replaced = False  # true if another program has registered under this name, which ends this registration
         self.problem: DoozerError | None = None  # the error of the latest attempt to write or keep the file, if it has failed
         self._runtime = client._runtime
@@ -69,6 +69,7 @@ class BaseRegistration:
         self._session: BaseSession | None = None
         self._rev = 0  # the revision of the latest answer; 0 before the first one
         self._reported: str | None = None  # the failure of the health check in the latest answered report, or None
+        self._reported_value: bytes | None = None  # the value in the latest answered report, or the one that its answer has kept
         self._due = 0.0  # when to repeat the report even though the check has the same result, by time.monotonic
         self._is_listed = False  # true if the latest answer has listed the server, and _unlist_by_session has not run since
         self._is_drained = False  # true if the latest answer says that an operator has taken the server out of rotation
@@ -80,6 +81,15 @@ class BaseRegistration:
         self._ending = self._runtime.signal()
         self._wake = Flag(self._runtime)
         self._monitor: Monitor | None = None
+
+    @property
+    def value(self) -> bytes:
+        """The value of the server's file. The registration reports an assigned value in the background."""
+        return self._value
+
+    @value.setter
+    def value(self, value: Value) -> None:
+        self._value = encode(value)
 
     @property
     def state(self) -> SessionState:
@@ -146,23 +156,26 @@ class BaseRegistration:
         if self._closed.is_set:  # Another thread has closed the registration, perhaps before this session existed.
             return
 
-        url, failure = file_url("/v1/instances", self.path), self._failure
+        url, value, failure = file_url("/v1/instances", self.path), self._value, self._failure
         check = None if self._monitor is None else "passing" if failure is None else "failing"
-        query: Query = {"session": session.name, "check": check, "since": self._rev or None, "keep": 1 if self._rev else None, **NEW_RULES}
+        keep = 1 if value == self._reported_value else None  # A value that the program has written stays, unless it has also assigned one.
+        query: Query = {"session": session.name, "check": check, "since": self._rev or None, "keep": keep, **NEW_RULES}
         headers = None if failure is None else {"Doozer-Check-Output": quote(failure, safe="")}
         try:
-            answer = await self.client._nodes.ask("PUT", url, query, self.value, headers, self.client.timeout)
+            answer = await self.client._nodes.ask("PUT", url, query, value, headers, self.client.timeout)
         except NotFound as why:
             await session._check_lost(why)
             raise
-        self._reported = failure
+        self._reported, self._reported_value = failure, value
         self._note_answer(answer.json())
 
     def _note_answer(self, told: dict[str, Any]) -> None:
         self._rev, self._is_listed, self._watched = told["rev"], told.get("listed", False), told["watch"]
         self._due = time.monotonic() + told.get("again_ms", math.inf) / 1000
         if "value" in told or "base64" in told:  # The program has written the file itself.
-            self.value = value_in(told)
+            sent, self._reported_value = self._reported_value, value_in(told)
+            if self._value == sent:
+                self._value = self._reported_value
 
         is_drained, warning = told["state"] == "drained", told.get("warning", "")
         if is_drained and not self._is_drained:
@@ -218,7 +231,8 @@ class BaseRegistration:
         if self._watcher is not None and self._watcher[1]._closed:  # The watch has ended, so the file may have changed.
             self._due = 0.0
             await self._stop_watcher()
-        if self._lacks_session or self._failure != self._reported or self._changed_rev > self._rev or time.monotonic() >= self._due:
+        has_news = self._failure != self._reported or self._value != self._reported_value
+        if self._lacks_session or has_news or self._changed_rev > self._rev or time.monotonic() >= self._due:
             await (self._report() if self._rev else self._report_first())
         if self._watcher is not None and self._watcher[1]._glob != self._watched:
             await self._stop_watcher()

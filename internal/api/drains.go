@@ -18,6 +18,9 @@ import (
 	"github.com/ha/doozer/store"
 )
 
+// drainsAtOnce is how many requests of Drain a node serves at a time.
+const drainsAtOnce = 4
+
 // Drain drains or undrains instances. markRev is as in services.DrainRun.
 //
 // A request can take several transactions, and each gets an id that follows from the request's. So a repetition
@@ -31,6 +34,13 @@ func (in *Instances) Drain(ctx context.Context, q proto.DrainRequest, markRev *i
 	run.MarkRev, in.Write.Reason = markRev, q.Reason
 	if err := in.Node.Sync(ctx); err != nil {
 		return nil, err
+	}
+	running := in.Node.Limits().drains
+	select {
+	case running <- struct{}{}:
+		defer func() { <-running }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 
 	for round, conflicts, goesOn := uint64(0), 0, true; goesOn; round++ {

@@ -71,8 +71,14 @@ type drainTarget struct {
 	isLate bool
 }
 
+// maxDrainPaths bounds the instances that one request names. The plan takes some kilobytes for each.
+const maxDrainPaths = 4096
+
 // NewDrainRun checks a request, and returns its run.
 func NewDrainRun(q proto.DrainRequest) (_ *DrainRun, err error) {
+	if len(q.Paths) > maxDrainPaths {
+		return nil, fmt.Errorf("a request drains at most %d instances by name, not %d", maxDrainPaths, len(q.Paths))
+	}
 	if q.Host != "" {
 		if q.Host, err = ParseHost(q.Host); err != nil {
 			return nil, fmt.Errorf("host: %w", err)

@@ -2,6 +2,7 @@ package services
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/proto"
 )
 
 // markFile returns a mark as a node stores it.
@@ -125,4 +127,13 @@ func TestAnyNoteGivesADrain(t *testing.T) {
 		r := Record{DrainMark: markFile("bob", "", "x\n"+list), MarkAge: time.Hour}
 		assert.Equal(t, 1, len(r.Status().DrainMark.Drains), list)
 	}
+}
+
+func TestDrainNamesFewEnoughPaths(t *testing.T) {
+	q := proto.DrainRequest{Paths: slices.Repeat([]string{"/services/web/a"}, maxDrainPaths)}
+	_, err := NewDrainRun(q)
+	assert.Equal(t, nil, err)
+	q.Paths = append(q.Paths, "/services/web/b")
+	_, err = NewDrainRun(q)
+	assert.NotEqual(t, nil, err)
 }

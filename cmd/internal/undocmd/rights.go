@@ -110,19 +110,6 @@ func findDenied(ctx context.Context, c *client.Client, changes []undo.Change, is
 	return "", err
 }
 
-// ReportDenied says that the command of a dry run would fail, if the user may not write one of some files.
-func (cmd *Command) ReportDenied(ctx context.Context, paths []string) error {
-	changes := make([]undo.Change, len(paths))
-	for i, path := range paths {
-		changes[i].Path = path
-	}
-	denied, err := findDenied(ctx, cmd.Client, changes, true)
-	if denied != "" {
-		cmd.ReportFailure(deniedError(denied))
-	}
-	return err
-}
-
 func deniedError(path string) error {
 	return refusalf(client.ErrPermission, "this user may not write %s", path)
 }

@@ -96,21 +96,17 @@ func (n *holderNote) noteWait(r *conn.Reply) {
 }
 
 // mayTakeLock reports whether a step could take a lock whose holder needs time to stop, as far as its path and
-// the holder of ctx tell. The name of an entry in a queue is that of its session, a dash and a suffix. Only for
-// HolderRuns does that include the sessions whose names no library has generated.
+// the holder of ctx tell. The name of an entry in a queue is that of its session, a dash and a suffix.
 func mayTakeLock(ctx context.Context, kind proto.Step_Kind, file string, rev int64) bool {
 	if rev == Missing || !(&proto.CallStep{Kind: kind}).Changes() {
 		return false
 	}
-	takesAny := kind == proto.Step_DEL_RANGE || kind == proto.Step_DEL && store.IsSession(file)
-	dash := strings.IndexByte(path.Base(file), '-')
-	if !takesAny && (dash < 0 || store.IsSession(file)) {
+	isEntry := strings.IndexByte(path.Base(file), '-') == sessionNameLen && ctl.LockByName(file) != ""
+	if !isEntry && kind != proto.Step_DEL_RANGE && (kind != proto.Step_DEL || !store.IsSession(file)) {
 		return false
 	}
-	if note := holderIn(ctx); note != nil && note.holder != 0 {
-		return note.holder == proto.Request_RUNS
-	}
-	return takesAny || dash == sessionNameLen && ctl.LockByName(file) != ""
+	note := holderIn(ctx)
+	return note == nil || note.holder == 0 || note.holder == proto.Request_RUNS
 }
 
 // sessionNameLen is the length of a session's generated name.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/internal/ctl"
@@ -59,7 +60,7 @@ func (c *Client) stepTakesLock(ctx context.Context, st *proto.Step) bool {
 	if !c.conns.Current().IsOld() || store.IsSession(st.GetPath()) {
 		return true
 	}
-	glob := ctl.Links + st.GetPath()
+	glob := ctl.Links + strings.TrimPrefix(st.GetPath(), ctl.Links) // the step can change an entry, or its link
 	if st.GetKind() == proto.Step_DEL_RANGE {
 		glob = globBelow(glob)
 	}
@@ -68,7 +69,7 @@ func (c *Client) stepTakesLock(ctx context.Context, st *proto.Step) bool {
 		return !conn.IsAny(err, ErrPermission, ErrBadPath) // the node refuses the write too
 	}
 	for link := range links.All() {
-		if file := ctl.Linked(link.Path); ctl.LockOf(file, string(link.Value)) != "" || ctl.LockByName(file) != "" {
+		if ctl.LockByName(link.Path) != "" {
 			return true
 		}
 	}

@@ -21,7 +21,7 @@ import (
 //
 //   - The deletion of the session becomes a revocation.
 //   - So does the deletion of the holder's queue entry, if the session has no other file.
-//   - Any other change of that entry is refused with ErrLockHeld.
+//   - Any other change of that entry, or of its link, is refused with ErrLockHeld.
 //
 // The holder itself needs no time. Its writes have Request_SELF_HOLDS, and the files of its session and its
 // entries record that. A session without that record may belong to a client that never says so. A write of its
@@ -57,7 +57,7 @@ func (w *Write) recordHolder(v store.View, steps []store.Step) {
 			if w.Holder == proto.Request_SELF_HOLDS {
 				s.Fields = holderFields
 			}
-		case !strings.HasPrefix(s.Path, ctl.Links+"/") && hasEntryName(s.Path):
+		case hasEntryName(s.Path) && !isLinkOfEntry(s.Path):
 			if f, _ := v.File(ctl.Sessions + "/" + path.Base(s.Path)[:sessionLen]); identifiesItself(f.Fields) {
 				s.Fields = holderFields
 			}
@@ -81,11 +81,20 @@ func stepsToEndHolder(s *store.Step) int {
 // sessionLen is the length of a generated name of a session.
 const sessionLen = 26
 
-// hasEntryName reports whether a file is named as the queue entries of the libraries are. Few paths need the
-// regular expression of ctl.LockByName.
+// hasEntryName reports whether a file is named after a generated session, as a queue entry is. A chosen name would
+// prove nothing: the session web can own /hosts/web-1. Few paths need the regular expression of ctl.LockByName.
 func hasEntryName(file string) bool {
 	name := file[strings.LastIndexByte(file, '/')+1:]
 	return len(name) > sessionLen && name[sessionLen] == '-' && ctl.LockByName(file) != ""
+}
+
+// isLinkOfEntry reports whether a file ties a queue entry to its session. Another link could end the entry.
+func isLinkOfEntry(file string) bool {
+	return strings.HasPrefix(file, ctl.Links+"/") && hasEntryName(file)
+}
+
+func setsFile(steps []store.Step, file string) bool {
+	return slices.ContainsFunc(steps, func(s store.Step) bool { return s.Kind == store.Set && s.Path == file })
 }
 
 // mayTakeLocks reports whether the rules of this file apply to the write.
@@ -100,11 +109,8 @@ func (w *Write) isOtherThanHolder(f *store.File) bool {
 		return true
 	}
 	author := origin.Of(f.Fields).Author
-	return author != "" && userOfAuthor(author) != userOfAuthor(w.Author)
+	return author != "" && rights.UserOfAuthor(author) != rights.UserOfAuthor(w.Author)
 }
-
-// userOfAuthor returns the user in an author such as "user@10.0.0.7", or "" if it is only an address.
-func userOfAuthor(author string) string { return author[:max(strings.IndexByte(author, '@'), 0)] }
 
 // holdersNeedSync reports whether the write could take a lock from another program, in v or in a later state.
 func (w *Write) holdersNeedSync(v store.View, steps []store.Step) bool {
@@ -124,8 +130,12 @@ func (w *Write) holdersNeedSync(v store.View, steps []store.Step) bool {
 			if f, ok := v.File(s.Path); !ok || w.isOtherThanHolder(&f) {
 				return true
 			}
-		case strings.Contains(path.Base(s.Path), "-"):
-			if _, rev := v.Get(s.Path); rev == store.Missing && hasEntryName(s.Path) {
+		case isLinkOfEntry(s.Path):
+			if !setsFile(steps, ctl.Linked(s.Path)) {
+				return true
+			}
+		case hasEntryName(s.Path):
+			if _, rev := v.Get(s.Path); rev == store.Missing {
 				return true
 			}
 			if _, ok := w.entryOfOther(v, s.Path, s); ok {
@@ -143,7 +153,8 @@ type otherEntry struct {
 	isStopping bool // the session was revoked, and its holder has its time to stop
 }
 
-// entryOfOther returns the file that step s would change, if it is a queue entry of another program.
+// entryOfOther returns the file that step s would change, if it is a queue entry of another program. The file
+// must have the name of an entry.
 func (w *Write) entryOfOther(v store.View, file string, s *store.Step) (e otherEntry, ok bool) {
 	link, _ := v.Get(ctl.Links + file)
 	if len(link) == 0 {
@@ -155,7 +166,7 @@ func (w *Write) entryOfOther(v store.View, file string, s *store.Step) (e otherE
 	}
 
 	if e.session == "" { // the entry has a TTL
-		e.isStopping = hasEntryName(file)
+		e.isStopping = true
 	} else if ctl.LockOf(file, e.session) == "" {
 		return e, false
 	} else if f, isAlive := v.File(ctl.Sessions + "/" + e.session); isAlive {
@@ -214,7 +225,13 @@ func (w *Write) planHolders(v store.View, steps []store.Step) (added []store.Ste
 			if session := path.Base(s.Path); s.Kind == store.Del && w.revokes(v, session) {
 				revoke(session)
 			}
-		case strings.Contains(path.Base(s.Path), "-"):
+		case isLinkOfEntry(s.Path):
+			if entry := ctl.Linked(s.Path); !setsFile(steps, entry) { // otherwise that step decides
+				if e, ok := w.heldByOther(v, entry, &store.Step{Rev: store.Clobber}); ok {
+					return nil, 0, &store.StepError{Step: i, Err: e.refusal()}
+				}
+			}
+		case hasEntryName(s.Path):
 			e, ok := w.heldByOther(v, s.Path, s)
 			if !ok {
 				continue
@@ -257,7 +274,7 @@ func (w *Write) heldInRange(v store.View, s *store.Step) (e otherEntry, ok bool)
 	}
 	v.Search(store.Search{Glob: links.OnlyBelow(), From: r.From, To: r.To}, func(link *store.File) bool {
 		file := ctl.Linked(link.Path)
-		if (ctl.LockOf(file, string(link.Value)) != "" || hasEntryName(file)) && r.Contains(file) {
+		if hasEntryName(file) && r.Contains(file) {
 			e, ok = w.heldByOther(v, file, s)
 		}
 		return !ok

@@ -139,6 +139,9 @@ func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 		"own entry":                 {writes: []write{only(del(entry)).from(self)}, want: "ok", state: free},
 		"entry of a waiter":         {writes: []write{only(del(second))}, want: "ok", state: kept},
 		"overwrite":                 {writes: []write{overwrite}, want: held, state: kept},
+		"TTL for the entry":         {writes: []write{only(step{"set", ctl.Links + entry, -1, "for 1s"})}, want: held, state: kept},
+		"link of the entry":         {writes: []write{only(del(ctl.Links + entry))}, want: held, state: kept},
+		"entry created twice":       {writes: []write{owned(entry, holder)}, want: "REV_MISMATCH step 1", state: kept},
 		"range":                     {writes: []write{only(deleteDir)}, want: held, state: kept},
 		"range of all":              {writes: []write{only(step{"del-range", "/", -1, ""})}, want: held, state: kept},
 		"denied range":              {writes: []write{only(step{"del-range", "/", -1, ""}).ofUser()}, want: "PERMISSION_DENIED", state: kept},
@@ -184,4 +187,26 @@ func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 			assert.Equal(t, c.state, state)
 		})
 	}
+}
+
+func TestFileOfNamedSessionIsNoLock(t *testing.T) {
+	atBothPorts(t, "", func(t *testing.T, n *recorder, send func(write) string) {
+		const file = "/app/hosts/s-1"
+		assert.Equal(t, "ok", send(only(set(file), step{"set", ctl.Links + file, -1, "s"})))
+		assert.Equal(t, "ok", send(only(set(file)).from(proto.Request_RUNS)))
+		assert.Equal(t, "ok", send(only(del(file)).from(proto.Request_RUNS)))
+		_, rev := n.Tree.View().Get(session)
+		assert.T(t, rev > 0)
+	})
+}
+
+// A user must not gain the right to end a session by giving it an entry.
+func TestPlantedEntryEndsNoSession(t *testing.T) {
+	atBothPorts(t, "", func(t *testing.T, _ *recorder, send func(write) string) {
+		const name = "HHHHHHHHHHHHHHHHHHHHHHHHHH"
+		const file, planted = ctl.Sessions + "/" + name, "/app/mine/" + name + "-1"
+		assert.Equal(t, "ok", send(only(set(file))))
+		assert.Equal(t, "ok", send(only(set(planted), step{"set", ctl.Links + planted, -1, name}).ofUser()))
+		assert.T(t, strings.HasPrefix(send(only(del(file)).ofUser()), "PERMISSION_DENIED"))
+	})
 }

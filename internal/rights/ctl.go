@@ -153,5 +153,16 @@ func (u *User) mayEndHolder(v store.View, steps []store.Step, s *store.Step) boo
 		return false
 	}
 	entries := lockqueue.OnlyEntries(v, path.Base(file))
-	return entries != nil && !slices.ContainsFunc(entries, func(entry string) bool { return u.rightFor(entry) < Write })
+	// Any user can tie a file to a session, so only the entries that the session's own user has written count.
+	isOutOfReach := func(entry string) bool { return u.rightFor(entry) < Write || writerOf(v, entry) != writerOf(v, file) }
+	return entries != nil && !slices.ContainsFunc(entries, isOutOfReach)
 }
+
+// writerOf returns the user who has last written a file, or "" if that was no user.
+func writerOf(v store.View, path string) string {
+	f, _ := v.File(path)
+	return UserOfAuthor(origin.Of(f.Fields).Author)
+}
+
+// UserOfAuthor returns the user in an author such as "user@10.0.0.7", or "" if it is only an address.
+func UserOfAuthor(author string) string { return author[:max(strings.IndexByte(author, '@'), 0)] }

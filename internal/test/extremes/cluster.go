@@ -139,7 +139,7 @@ func (c *Cluster) set(path, value string) {
 // resetFiles leaves a single file in the user's directory.
 func (c *Cluster) resetFiles() {
 	for _, f := range c.takeCensus().files {
-		assert.Equal(c.t, nil, c.admin.Del(c.t.Context(), f.path, client.Clobber))
+		assert.Equal(c.t, nil, c.admin.Del(client.WithHolder(c.t.Context(), client.HolderStopped), f.path, client.Clobber))
 	}
 	c.set(Dir+"/file-1", strings.Repeat("x", c.quota/40))
 	c.census = c.takeCensus()

@@ -161,7 +161,7 @@ func TestNameServiceBeforeTheUpgrade(t *testing.T) {
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, old.c.Del(timed(t), path, client.Clobber))
 	awaitValue(t, old.c, path, n.addr)
-	assert.Equal(t, nil, old.c.Del(timed(t), ctl.Sessions+"/"+string(session), client.Clobber))
+	assert.Equal(t, nil, old.c.Del(client.WithHolder(timed(t), client.HolderStopped), ctl.Sessions+"/"+string(session), client.Clobber))
 	poll.Until(t, "another session has the file", func() bool {
 		owner, _, _ := old.c.Get(timed(t), ctl.Links+path)
 		return len(owner) > 0 && string(owner) != string(session)

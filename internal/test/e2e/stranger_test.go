@@ -28,6 +28,7 @@ func hello() *proto.Hello {
 		Alpha:   consensus.DefaultAlpha,
 		Id:      "STRANGERSTRANGER",
 		Addr:    "127.0.0.1:1",
+		Via:     "v1.11.0",
 	}
 }
 

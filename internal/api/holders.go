@@ -272,10 +272,12 @@ func (w *Write) heldInRange(v store.View, s *store.Step) (e otherEntry, ok bool)
 	if _, rev := v.Get(links.String()); rev != store.Dir || !w.Who.User().MayDeleteRange(r) {
 		return e, false
 	}
+	// The closure gets copies. Otherwise each write and its steps would have to be on the heap.
+	sender, step := *w, *s
 	v.Search(store.Search{Glob: links.OnlyBelow(), From: r.From, To: r.To}, func(link *store.File) bool {
 		file := ctl.Linked(link.Path)
 		if hasEntryName(file) && r.Contains(file) {
-			e, ok = w.heldByOther(v, file, s)
+			e, ok = sender.heldByOther(v, file, &step)
 		}
 		return !ok
 	})

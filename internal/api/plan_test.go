@@ -8,8 +8,10 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lockqueue"
+	"github.com/ha/doozer/internal/test/kit/alloctest"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -208,5 +210,18 @@ func TestPlantedEntryEndsNoSession(t *testing.T) {
 		assert.Equal(t, "ok", send(only(set(file))))
 		assert.Equal(t, "ok", send(only(set(planted), step{"set", ctl.Links + planted, -1, name}).ofUser()))
 		assert.T(t, strings.HasPrefix(send(only(del(file)).ofUser()), "PERMISSION_DENIED"))
+	})
+}
+
+func TestOrdinaryWriteIsPlannedWithoutAllocations(t *testing.T) {
+	tree := newRecorder(t, "").Tree
+	alloctest.Check(t, "plan", 0, 0, func() {
+		var few [32]store.Step // as in the server
+		steps := append(few[:0], store.Step{Kind: store.Set, Path: "/app/db-host", Rev: store.Clobber})
+		w := api.Write{NoticesDeletions: true}
+		needsSync := w.NeedsSync(tree.View(), steps)
+		if _, err := w.Plan(tree, steps); needsSync || err != nil {
+			t.Fatal(needsSync, err)
+		}
 	})
 }

@@ -139,7 +139,7 @@ func (p *Program) allVerbs() (all []*Verb) {
 func (p *Program) commonFlags() (common []*flag.Flag) {
 	count := map[string]int{}
 	for _, v := range p.allVerbs() {
-		v.Flags.VisitAll(func(f *flag.Flag) {
+		visitListed(v.Flags, func(f *flag.Flag) {
 			if count[f.Name+f.Usage]++; count[f.Name+f.Usage] == 3 {
 				common = append(common, f)
 			}

@@ -108,7 +108,7 @@ func flagsLike(word string, sets []*flag.FlagSet) (items []Item) {
 	prefix := strings.TrimLeft(word, "-")
 	dashes := word[:len(word)-len(prefix)]
 	for _, fs := range sets {
-		fs.VisitAll(func(f *flag.Flag) {
+		visitListed(fs, func(f *flag.Flag) {
 			if strings.HasPrefix(f.Name, prefix) {
 				items = append(items, Item{dashes + f.Name, flagItem(f).Text})
 			}

@@ -229,7 +229,7 @@ func (p *Program) allTopics() []Topic {
 // among commonFlags.
 func (p *Program) flagsOf(v *Verb) (own []Item, common []string) {
 	known := p.commonFlags()
-	v.Flags.VisitAll(func(f *flag.Flag) {
+	visitListed(v.Flags, func(f *flag.Flag) {
 		if slices.ContainsFunc(known, func(c *flag.Flag) bool { return c.Name == f.Name && c.Usage == f.Usage }) {
 			common = append(common, "-"+f.Name)
 		} else {

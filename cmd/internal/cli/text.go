@@ -31,10 +31,23 @@ func (t *Topic) String() string {
 	return strings.Join(parts, "\n")
 }
 
-// FlagItems returns the flags of a set that have these names, or all of them.
+// Unlisted is the usage of a flag that scripts may still pass, and that a user no longer needs. The help, the man
+// page and shell completion leave such a flag out.
+const Unlisted = "unlisted"
+
+// visitListed calls visit for each flag of a set that is not Unlisted.
+func visitListed(fs *flag.FlagSet, visit func(*flag.Flag)) {
+	fs.VisitAll(func(f *flag.Flag) {
+		if f.Usage != Unlisted {
+			visit(f)
+		}
+	})
+}
+
+// FlagItems returns the flags of a set that have these names, or all that are not Unlisted.
 func FlagItems(fs *flag.FlagSet, names ...string) (items []Item) {
 	if len(names) == 0 {
-		fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
+		visitListed(fs, func(f *flag.Flag) { names = append(names, f.Name) })
 	}
 	for _, name := range names {
 		items = append(items, flagItem(fs.Lookup(name)))

@@ -32,10 +32,13 @@ func (v *initVerb) describe(fs *flag.FlagSet) cli.Topic {
 	fs.BoolVar(&v.once, "bootstrap-once", true, "") // the default, so the help leaves it out
 	return cli.Topic{Title: "Describe a cluster", Items: items, Text: `    doozerd init [flags] <name> <address>...
 
-Writes a private cluster file with the settings, fresh secrets and a new CA. An
-existing file is never overwritten. Give the address of each member: host, or
-host:port. Run init once, and not on each machine. Join the machines within a
-day: later, nodes without data wait for an operator.
+Writes a private cluster file with the settings, fresh secrets and a new CA.
+Give the address of each member: host, or host:port. Run init on one machine,
+and not on each. Join the machines within a day: later, nodes without data wait
+for an operator.
+
+An existing file is never changed. init succeeds if that file describes the same
+cluster, so a script can run again, and otherwise names the difference.
 `}
 }
 
@@ -66,8 +69,7 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 
 	err = secrets.CreateFile(path, text)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%s exists, and may have the only copy of a cluster's secrets: use it, or name another file with -o",
-			path)
+		return keepClusterFile(stdout, path, c)
 	} else if err != nil {
 		return err
 	}
@@ -75,6 +77,20 @@ func (v *initVerb) run(_ context.Context, args []string, stdout, stderr io.Write
 		fmt.Fprintf(stderr, "doozerd: warning: %d members survive no more failures than %d\n", len(c.Peers), len(c.Peers)-1)
 	}
 	return printWritten(stdout, path, c)
+}
+
+// keepClusterFile handles an init whose file exists. It succeeds if that file describes the asked cluster.
+func keepClusterFile(stdout io.Writer, path string, asked *setup.Cluster) error {
+	c, err := readClusterToChange(path)
+	if err == nil {
+		err = c.CheckSame(asked)
+	}
+	if err != nil { // %v, so that the exit status is the same for all causes
+		return fmt.Errorf("%v\n%s exists, and may have the only copy of a cluster's secrets: "+
+			"use it, or name another file with -o", err, path)
+	}
+	_, err = fmt.Fprintf(stdout, "%s describes the cluster %s already: nothing has changed.\n", quoteForShell(path), c.Name)
+	return err
 }
 
 // printWritten says what to do with a cluster file that has just been written.

@@ -53,11 +53,23 @@ func TestInit(t *testing.T) {
 	assert.Equal(t, nil, err)
 	info, err := os.Stat("prod.cluster")
 	assert.T(t, err == nil && info.Mode() == 0o600, info)
+	const peers = " fd00::3 DB1 10.0.0.2:9000"
+	expect(0, "init prod"+peers, "nothing has changed")
 	expect(1, "init prod db1", "prod.cluster exists")
+	expect(1, "init prod db1", "has peers = 10.0.0.2:9000, [fd00::3]:8046, db1:8046, and not db1:8046")
+	expect(1, "init -o prod.cluster test"+peers, "has cluster-name = prod, and not test")
+	expect(1, "init -http-port 81 prod"+peers, "has http-port = 8080, and not 81")
+	expect(1, "init -no-bootstrap-once prod"+peers, "has bootstrap-once = true, and not false")
+	expect(1, "init -o . prod"+peers, "not a regular file")
+	assert.Equal(t, nil, os.WriteFile("cut", first[:len(first)/2], 0o600))
+	expect(1, "init -o cut prod"+peers, "cut exists")
+	assert.Equal(t, nil, os.WriteFile("edited", append([]byte("loglevel = warn\n"), first...), 0o640))
+	expect(0, "init -o edited prod"+peers, "nothing has changed")
 	second, _ := os.ReadFile("prod.cluster")
 	assert.Equal(t, first, second)
 	assert.Equal(t, nil, os.Chmod("prod.cluster", 0o644))
 	expect(1, "join -dir n prod.cluster", "chmod o= prod.cluster")
+	expect(1, "init prod"+peers, "chmod o= prod.cluster")
 }
 
 // A member is in the cluster file even while it is down. A replaced one is not.

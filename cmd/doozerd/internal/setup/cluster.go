@@ -133,6 +133,28 @@ func NewText(name string, addrs []string, httpPort int, switches ...string) (str
 		rand.Text(), rand.Text(), rand.Text(), cert, key), nil
 }
 
+// CheckSame returns an error for each choice of NewText in which the cluster file differs from asked. The
+// values of the secrets and the CA do not count, and neither do the order of the peers and further settings.
+func (c *Cluster) CheckSame(asked *Cluster) (err error) {
+	choices := func(c *Cluster) values {
+		return values{
+			"cluster-name":   c.Name,
+			"peers":          strings.Join(slices.Sorted(slices.Values(c.Peers)), ", "),
+			httpPortLine:     strconv.Itoa(c.httpPort),
+			"bootstrap-once": strconv.FormatBool(c.settings.isOn("bootstrap-once")),
+			tlsLine:          strconv.FormatBool(c.HasTLS()),
+			openLine:         cmp.Or(c.secrets.openness(), "nothing"),
+		}
+	}
+	has, want := choices(c), choices(asked)
+	for _, name := range want.names() {
+		if has[name] != want[name] {
+			err = errors.Join(err, fmt.Errorf("the file has %s, and not %s", asSetting(name, has[name]), want[name]))
+		}
+	}
+	return err
+}
+
 var (
 	clusterName = regexp.MustCompile(`^[\w.-]+$`)
 	hostName    = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)

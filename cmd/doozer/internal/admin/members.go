@@ -44,8 +44,8 @@ Name a node by its id, address or host name, and a member also by its slot.
     0     6MSKHYCO3WEZ2U3L  127.0.0.1:8047  yes     yes
 
 - "yes (slow: 9ms)" marks a member that answers much later than the others.
-- A change by address or host name is safe to repeat, and then exits with 0.
-  An unknown name without a dot or port exits with 22.
+- add, and a change by address or host name, are safe to repeat, and then exit
+  with 0. An unknown name without a dot or port exits with 22.
 - Exit status 73: refused, because the cluster would lose quorum.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
@@ -334,18 +334,17 @@ func (ch *memberChange) replace(ctx context.Context, args []string) error {
 
 func (ch *memberChange) add(ctx context.Context, args []string) error {
 	path := ctl.SlotFile(args[0])
-	if err := ch.checkNewSlot(args[0]); err != nil {
-		return err
-	}
-	if len(ch.slots) >= maxMembers && !ch.force {
-		return fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members",
-			errRefused, len(ch.slots), maxMembers)
-	}
-
-	rev, err := ch.inv.Client.Set(ctx, path, client.Missing, nil)
+	sl, err := ch.ensureSlot(ctx, args[0])
 	if err != nil {
 		return err
 	}
+	if sl.ID != "" {
+		if err := ch.awaitNewMember(ctx, sl.ID); err != nil {
+			return err
+		}
+		return ch.inv.Printf("unchanged: slot %s is held by %s\n", sl.Name, subcmd.QuotedWord(sl.ID))
+	}
+	rev := sl.rev
 	if n := bestSpare(ch.nodes); n == nil || n.lacksJournal() {
 		return ch.inv.Printf("slot %s is free, at revision %d: no node waits for one\n", args[0], rev)
 	}
@@ -363,26 +362,26 @@ func (ch *memberChange) add(ctx context.Context, args []string) error {
 	return ch.inv.Printf("slot %s: %s, at revision %d\n", args[0], subcmd.QuotedWord(id), rev)
 }
 
-// checkNewSlot returns an error unless a slot with that name can be created.
-func (ch *memberChange) checkNewSlot(name string) error {
+// ensureSlot returns the slot with a name. It creates a free slot if there is none.
+func (ch *memberChange) ensureSlot(ctx context.Context, name string) (slot, error) {
 	err := validate.Path(ctl.SlotFile(name), false)
 	if err == nil && (strings.Contains(name, "/") || name == "." || name == "..") {
 		err = subcmd.ErrorLike(client.ErrBadPath, "%q is not a valid slot name", name)
 	}
 	if err != nil {
-		return err
+		return slot{}, err
 	}
 
-	for _, sl := range ch.slots {
-		switch {
-		case sl.Name != name:
-		case sl.ID == "":
-			return subcmd.Mismatchf("slot %s already exists, and is free", name)
-		default:
-			return subcmd.Mismatchf("slot %s already exists, and is held by %s", name, subcmd.QuotedWord(sl.ID))
-		}
+	if i := slices.IndexFunc(ch.slots, func(sl slot) bool { return sl.Name == name }); i >= 0 {
+		return ch.slots[i], nil
 	}
-	return nil
+	if len(ch.slots) >= maxMembers && !ch.force {
+		return slot{}, fmt.Errorf("%w: there are %d slots, and a cluster has at most %d members",
+			errRefused, len(ch.slots), maxMembers)
+	}
+	sl := slot{Name: name}
+	sl.rev, err = ch.inv.Client.Set(ctx, ctl.SlotFile(name), client.Missing, nil)
+	return sl, err
 }
 
 // awaitNewMember waits until a new member accepts writes.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -57,6 +58,12 @@ func (w *valueWrite) addLifetimeFlags(flags *flag.FlagSet) {
 }
 
 func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	if strings.HasPrefix(args[0], ctl.Quotas+"/") && w.ttl == 0 && !w.isPersistent {
+		// A script sets its quotas at each run. If the read fails, the write reports the cause.
+		if limit, rev, err := inv.Client.Get(ctx, args[0]); err == nil && rev > 0 && string(limit) == args[1] {
+			return inv.PrintRev(args[0], rev)
+		}
+	}
 	if args[1] == "-" && !endsWithPlainDash(inv.Line) {
 		return w.setFromStdin(ctx, inv, args[0], client.Clobber)
 	}

@@ -31,6 +31,7 @@ standard input. For compare-and-set, use "doozer set".
     19
 
 - Missing directories are created. No newline is added.
+- A quota that has the value already keeps its revision.
 - A file with a TTL needs -ttl to stay temporary, or -persistent to last.
   "doozer touch" starts its TTL again.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".

@@ -64,6 +64,9 @@ with add, rule, list and remove:
   warns if one group overrides another. "user join -at 1" puts a group first.
 - Exit status 5: a wider rule or group would lift a denial, and -expose is not
   given. Or the secret to remove is in use.
+- add is safe to repeat for a group, and for a user with -save or -secret: it
+  changes nothing, and later rules stay. It exits with 5 if the user lacks one
+  of the rules or that secret. A random secret is never printed again.
 - If a group is missing, its users can do nothing.
 - To rotate a secret, add a second one, deploy it, and remove the older one.
 `,

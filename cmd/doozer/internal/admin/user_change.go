@@ -122,7 +122,16 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		return subcmd.UsageError("an administrator may do everything, and has no rules")
 	}
 
-	if !rights.IsGroup(name) || c.secretFile != "" || c.saveTo != "" {
+	if rights.IsGroup(name) && c.secretFile+c.saveTo != "" {
+		return errGroupSecret
+	}
+	if stored, err := readUser(ctx, c.inv, name); err == nil {
+		return c.repeatAdd(ctx, u, stored)
+	} else if !errors.Is(err, client.ErrNoEnt) {
+		return err
+	}
+
+	if !rights.IsGroup(name) {
 		if err := c.addSecret(ctx, u); err != nil {
 			return err
 		}
@@ -264,11 +273,12 @@ func (c *userChange) remove(ctx context.Context, name string) error {
 		"removed %s. To undo this soon: doozer get -o raw -r %d %s | doozer set %s 0", name, u.Rev, path, path)
 }
 
-// addSecret gives a new secret to a user, and saves the user. It prints the secret, or with -save puts
-// it into a client file.
+var errGroupSecret = subcmd.UsageError("a group has no secret: its users have their own")
+
+// addSecret gives a new secret to a user, and saves the user.
 func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 	if rights.IsGroup(u.Name) {
-		return subcmd.UsageError("a group has no secret: its users have their own")
+		return errGroupSecret
 	}
 	if len(u.Secrets) == rights.MaxSecrets {
 		return c.refuseThirdSecret(ctx, u)
@@ -283,21 +293,26 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		return validate.Error(err.Error())
 	}
 	u.Secrets = append(u.Secrets, entry)
+	return c.deliverSecret(ctx, u, entry.ID, plain, func() error { return c.saveAndWarn(ctx, u) })
+}
+
+// deliverSecret calls saveUser, and prints a secret of the user, or with -save puts it into a client file.
+func (c *userChange) deliverSecret(ctx context.Context, u *rights.User, id, plain string, saveUser func() error) error {
 	if c.saveTo != "" {
-		err = c.saveWithClientFile(ctx, u.Name+":"+plain, func() error { return c.saveAndWarn(ctx, u) })
+		err := c.saveWithClientFile(ctx, u.Name+":"+plain, saveUser)
 		if err != nil || c.saveTo == "-" {
 			return c.explainLostSecret(u, err)
 		}
 		return c.inv.PrintLine(newUserInfo(u), "wrote the client file of %s to %s", u.Name, c.saveTo)
 	}
-	if err := c.saveAndWarn(ctx, u); err != nil {
+	if err := saveUser(); err != nil {
 		return c.explainLostSecret(u, err)
 	}
 	object := struct {
 		User   string `json:"user"`
 		ID     string `json:"id"`
 		Secret string `json:"secret"`
-	}{u.Name, entry.ID, plain}
+	}{u.Name, id, plain}
 	return c.inv.PrintLine(object, "%s:%s", u.Name, plain)
 }
 
@@ -362,13 +377,6 @@ func (c *userChange) save(ctx context.Context, u *rights.User) error {
 	}
 	if errors.Is(err, client.ErrOutcomeUnknown) {
 		return err // an unknown outcome can also match ErrRevMismatch, although the write may have happened
-	}
-	if errors.Is(err, client.ErrRevMismatch) && u.Rev == client.Missing {
-		hint := `"doozer user rule %[2]s" changes its rules`
-		if !rights.IsGroup(u.Name) {
-			hint += `, and "doozer user secret %[2]s" adds a secret`
-		}
-		return subcmd.Mismatchf("the %s %s exists: "+hint, kindOfUser(u.Name), u.Name)
 	}
 	return changedMeanwhile(u.Name, err)
 }

@@ -88,6 +88,20 @@ func (a *Archive) RevAt(t time.Time, p Progress) (int64, error) {
 		a.Dir, t.Format(time.RFC3339), ErrTooEarly, time.Unix(0, oldest).In(t.Location()).Format(time.RFC3339))
 }
 
+// LastTime returns the time of the newest change, which can be a pulse. The journal does not show what has
+// happened since. The time is zero if no change has one.
+func (a *Archive) LastTime() (time.Time, error) {
+	for revTime, err := range a.revTimesBackward(nil) {
+		if err != nil {
+			return time.Time{}, err
+		}
+		if revTime.Time != 0 {
+			return time.Unix(0, revTime.Time), nil
+		}
+	}
+	return time.Time{}, nil
+}
+
 // ErrTooEarly reports that a time lies before all changes of a journal. It wraps ErrMissing.
 var ErrTooEarly = fmt.Errorf("%w", ErrMissing)
 

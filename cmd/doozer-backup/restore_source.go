@@ -34,7 +34,7 @@ func (e *env) readJournalToRestore(ctx context.Context, a *journal.Archive, salv
 	if err != nil {
 		return nil, err
 	}
-	isLatest := e.rev == 0 && e.at.IsZero()
+	isLatest := e.rev <= 0 && e.at.IsZero()
 	if isLatest {
 		for _, loss := range a.LossesAfter(rev) { // only warn: the tree at rev can still be complete
 			e.warn("changes after revision %d may be missing: %v", rev, loss)

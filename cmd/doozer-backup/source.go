@@ -17,6 +17,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
 	"github.com/ha/doozer/internal/journaling/writer"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -25,11 +26,25 @@ import (
 // source is what a verb reads: some files of a snapshot, or of a journal at a revision or time.
 type source struct {
 	dir      string
-	rev      int64     // the flag -rev, or 0 if not given
+	rev      int64     // the flag -rev, or latestRev, or 0 if not given
 	at       time.Time // the flag -at, or zero if not given
 	snapshot string    // the path of a snapshot to read instead of a journal, or ""
 	pattern  string    // the text from which glob was compiled
 	glob     store.Glob
+
+	isCurrent bool // a running backup has confirmed that it has all changes up to this command's start
+}
+
+// latestRev stands for "-rev latest".
+const latestRev = -1
+
+// setRev sets the flag -rev.
+func (s *source) setRev(text string) error {
+	if text == "latest" {
+		s.rev = latestRev
+		return nil
+	}
+	return cli.RevInto(&s.rev)(text)
 }
 
 // openArchive opens the journal.
@@ -50,36 +65,29 @@ func (s *source) openArchive() (*journal.Archive, error) {
 	case !info.IsDir():
 		return nil, usageError(s.dir + " is not a directory")
 	}
-	return readUpTo(s.dir, s.rev, s.at)
+	if !s.at.IsZero() {
+		return s.readUpToTime()
+	}
+	return readUpTo(s.dir, s.rev)
 }
 
 // The journal of an idle node saves heartbeats only every status.IdleSyncEvery, so it can lack a revision
 // that a client has seen.
 const (
 	revWait  = status.IdleSyncEvery + time.Second // the longest time between two writes of a working journal
-	revPause = 50 * time.Millisecond              // how often readUpTo polls the journal
+	timeWait = 2 * revWait                        // the wait for a time also includes the wait for the next pulse
+	revPause = 50 * time.Millisecond              // how often a journal is polled
 )
 
 // readUpTo opens the journal in dir. If the journal is being written and has not yet reached the
-// revision rev or the time at, readUpTo waits for it, up to revWait. A zero rev or at is ignored.
-func readUpTo(dir string, rev int64, at time.Time) (*journal.Archive, error) {
+// revision rev, readUpTo waits for it, up to revWait.
+func readUpTo(dir string, rev int64) (*journal.Archive, error) {
 	for begun := time.Now(); ; time.Sleep(revPause) {
 		a, err := journal.Read(dir)
-		if err != nil {
-			return nil, err
-		}
-		awaitsRev := rev != 0 && isRecent(begun) && endsBeforeRev(a, rev)
-		awaitsTime := isRecent(at) && endsBeforeTime(a, at)
-		if !(awaitsRev || awaitsTime) || !journal.InUse(dir) {
-			return a, nil
+		if err != nil || rev <= 0 || time.Since(begun) > revWait || !endsBeforeRev(a, rev) || !journal.InUse(dir) {
+			return a, err
 		}
 	}
-}
-
-// isRecent reports whether t lies between now-revWait and now.
-func isRecent(t time.Time) bool {
-	age := time.Since(t)
-	return age >= 0 && age <= revWait
 }
 
 func endsBeforeRev(a *journal.Archive, rev int64) bool {
@@ -87,9 +95,35 @@ func endsBeforeRev(a *journal.Archive, rev int64) bool {
 	return err == nil && latest < rev
 }
 
-func endsBeforeTime(a *journal.Archive, at time.Time) bool {
-	_, received, err := a.End()
-	return err == nil && received.Before(at)
+// readUpToTime opens the journal. If it is being written, readUpToTime waits up to timeWait for a proof that
+// it has all changes up to s.at. One proof is a later change, usually a pulse. The other is a backup's status,
+// which depends neither on pulses nor on the cluster's clock.
+func (s *source) readUpToTime() (*journal.Archive, error) {
+	for begun := time.Now(); ; time.Sleep(revPause) {
+		// Read the status first, so that the archive has all that the status promises.
+		isInUse := journal.InUse(s.dir)
+		h, err := status.Read(fsenv.OS{}, s.dir)
+		s.isCurrent = isInUse && err == nil && h.HasAllUpTo(begun)
+
+		a, err := journal.Read(s.dir)
+		if err != nil || !isInUse || time.Since(begun) > timeWait || !errors.Is(s.checkReached(a), journal.ErrMissing) {
+			return a, err
+		}
+	}
+}
+
+// checkReached returns journal.ErrMissing if the journal ends before s.at. The cluster may have changed in
+// between.
+func (s *source) checkReached(a *journal.Archive) error {
+	if s.isCurrent {
+		return nil
+	}
+	last, err := a.LastTime()
+	if err != nil || !last.Before(s.at) {
+		return err
+	}
+	return fmt.Errorf("the state of %s is %w, which ends at %s: choose an earlier time, or use -rev latest "+
+		"for its last state", showTime(s.at), journal.ErrMissing, showTime(last))
 }
 
 // errNoFolder is the error for a journal whose directory does not exist.
@@ -115,10 +149,10 @@ func (e *env) treeAt(ctx context.Context, a *journal.Archive, rev int64, match m
 }
 
 // findRev returns the revision that -rev or -at selects, or else the latest revision. It refuses a time
-// in a gap, and warns if the journal may lack its end.
+// in a gap or after the journal's end, and warns if the journal may lack its end.
 func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 	switch {
-	case e.rev != 0:
+	case e.rev > 0:
 		return e.rev, nil
 	case e.at.IsZero():
 		if err := a.CheckEnd(); errors.Is(err, journal.ErrLost) {
@@ -133,11 +167,6 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 		return 0, err
 	}
 
-	if latest, err := a.Latest(); err != nil {
-		return 0, err
-	} else if rev == latest {
-		e.warn("%s is after the journal's last change: using the latest revision, %d", showTime(e.at), rev)
-	}
 	for _, err := range a.Records(rev+1, math.MaxInt64) {
 		// The tree may have changed during a gap in the journal that directly follows rev.
 		if gap, ok := err.(*journal.Gap); ok && gap.After == rev {
@@ -148,7 +177,7 @@ func (e *env) findRev(ctx context.Context, a *journal.Archive) (int64, error) {
 			break
 		}
 	}
-	return rev, nil
+	return rev, e.checkReached(a)
 }
 
 type files = iter.Seq2[store.File, error]

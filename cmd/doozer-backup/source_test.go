@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +13,9 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/journaling/status"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/test/kit/testjournal"
 	"github.com/ha/doozer/journal"
 )
@@ -25,7 +29,7 @@ func TestReadWaitsForRevisionOfRunningJournal(t *testing.T) {
 		expect := func(rev, end int64, wait time.Duration) {
 			t.Helper()
 			begun := time.Now()
-			a, err := readUpTo(dir, rev, time.Time{})
+			a, err := readUpTo(dir, rev)
 			assert.Equal(t, nil, err)
 			latest, err := a.Latest()
 			assert.Equal(t, []any{nil, end, wait}, []any{err, latest, time.Since(begun).Round(time.Second)})
@@ -66,41 +70,74 @@ func TestDiffWaitsForRevisionOfRunningJournal(t *testing.T) {
 	})
 }
 
-func TestTimeDuringRestGivesNoWarning(t *testing.T) {
+// A time counts as saved once the journal has a later change, or a running backup has found itself current.
+func TestTimeNeedsProofThatItIsSaved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, begun := t.TempDir(), time.Now()
+		dir := t.TempDir()
 		w, err := testjournal.NewMaker(dir)
 		assert.Equal(t, nil, err)
 		write := func(rev int64) {
 			record := &journal.Record{Rev: rev, Time: time.Now().UnixNano(), Changes: []*journal.Change{{Path: "/a"}}}
 			assert.Equal(t, nil, errors.Join(w.Err, w.Append(record), w.Commit()))
 		}
-		warns := func(at time.Time) bool {
-			var errs strings.Builder
-			e := &env{out: cli.NewLineWriter(io.Discard), errs: &errs, source: source{dir: dir, at: at}}
+		poll := func(lag int64) {
+			h := status.Journal{Durable: 102, ClusterRev: 102 + lag, LagRevs: lag, Polled: time.Now()}
+			assert.Equal(t, nil, h.Save(fsenv.OS{}, dir))
+		}
+		// revOfNow returns the revision for the present time, or 0 for a refusal. meanwhile runs a little later.
+		revOfNow := func(meanwhile func()) int64 {
+			time.Sleep(time.Second)
+			var later sync.WaitGroup
+			defer later.Wait()
+			later.Go(func() {
+				time.Sleep(status.IdleSyncEvery)
+				meanwhile()
+			})
+			e := &env{out: cli.NewLineWriter(io.Discard), errs: io.Discard, source: source{dir: dir, at: time.Now()}}
 			a, err := e.openArchive()
 			assert.Equal(t, nil, err)
-			_, err = e.findRev(t.Context(), a)
+			rev, err := e.findRev(t.Context(), a)
+			if errors.Is(err, journal.ErrMissing) {
+				return 0
+			}
 			assert.Equal(t, nil, err)
-			return strings.Contains(errs.String(), "is after the journal's last change")
+			return rev
 		}
 
 		assert.Equal(t, nil, w.Begin("local", "ID", 100))
 		write(101)
-		time.Sleep(2 * time.Second)
-		written := make(chan struct{})
-		time.AfterFunc(status.IdleSyncEvery-2*time.Second, func() {
-			defer close(written)
-			write(102)
-		})
-		assert.T(t, !warns(begun.Add(time.Second)), "the journal rests")
-		<-written
-		assert.T(t, warns(time.Now().Add(time.Second)), "that time has not come yet")
-		time.Sleep(2 * time.Second)
-		assert.T(t, warns(time.Now().Add(-time.Second)), "the journal has just been cut off")
-
-		time.Sleep(time.Second)
+		assert.Equal(t, int64(101), revOfNow(func() { write(102) }), "a pulse follows")
+		assert.Equal(t, int64(102), revOfNow(func() { poll(0) }), "the cluster has no pulses")
+		assert.Equal(t, int64(0), revOfNow(func() {}), "the backup is cut off")
+		assert.Equal(t, int64(0), revOfNow(func() { poll(1) }), "the backup lags")
 		w.Close()
-		assert.T(t, warns(time.Now()), "the journal has stopped")
+		assert.Equal(t, int64(0), revOfNow(func() {}), "the backup has stopped")
 	})
+}
+
+// The node of this test writes no pulses.
+func TestRunningBackupOfQuietClusterHasThePresent(t *testing.T) {
+	n, addr := mustServe(t)
+	n.Do(func() {
+		n.Write(ctl.Name, "c")
+		n.Write(ctl.ID, "ID")
+		n.Write("/a", "saved")
+	})
+	dir := t.TempDir()
+	running, stop := context.WithCancel(t.Context())
+	var backup sync.WaitGroup
+	defer backup.Wait()
+	defer stop()
+	backup.Go(func() { run(running, []string{"run", "-a", addr, "-d", dir}, nil, io.Discard, io.Discard) })
+	for run(t.Context(), []string{"show", "-d", dir}, nil, io.Discard, io.Discard) != 0 {
+		time.Sleep(20 * time.Millisecond)
+	}
+
+	var out strings.Builder
+	export := []string{"export", "-d", dir, "-at", "0s"}
+	assert.Equal(t, 0, run(t.Context(), export, nil, &out, &out), out.String())
+	assert.T(t, strings.Contains(out.String(), `"value":"saved"`), out.String())
+	stop()
+	backup.Wait()
+	assert.Equal(t, exitMissing, run(t.Context(), export, nil, &out, &out), out.String())
 }

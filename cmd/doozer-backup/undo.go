@@ -33,7 +33,8 @@ The rules and exit statuses are those of "doozer undo": see
 
 - A backup made with -partial lacks the files that its user may not read. undo
   can mistake such a file for a new one, so check the deletions in the diff.
-- Exit status 65: the snapshot is damaged, and nothing was written.
+- Exit status 65: the snapshot is damaged. 66: the backup has a gap at that
+  time, or has stopped before it. Nothing was written.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var u undoer
@@ -96,6 +97,8 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 	cmd.Client, cmd.Again = c, "the same command"
 	if !e.at.IsZero() { // a relative -at, such as 2h, would select another time in a rerun
 		cmd.Again += fmt.Sprintf(", but -rev %d in place of -at", saved.Head.Rev)
+	} else if e.rev == latestRev {
+		cmd.Again += fmt.Sprintf(", but with -rev %d", saved.Head.Rev)
 	}
 	l := readLives(saved.Match)
 	rev, err := cmd.BackToSaved(ctx, paths, saved.Head.Rev, func(root string, is undo.Tree) (undo.Tree, error) {
@@ -108,7 +111,7 @@ func (u *undoer) run(ctx context.Context, e *env, paths []string) error {
 }
 
 // momentText describes the saved revision to which undo returns, and the time requested with -at, if
-// any. The revision can be much older than that time if the backup was not running.
+// any.
 func momentText(asked time.Time, h *journal.Head, now time.Time) string {
 	text := fmt.Sprint("the saved revision ", h.Rev)
 	if t := recordTime(h.ChangeTime()); !t.IsZero() {

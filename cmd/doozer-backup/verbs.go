@@ -107,7 +107,7 @@ func (v *verb) addFlags(fs *flag.FlagSet, e *env) {
 		fs.StringVar(&e.dir, "d", "", "the journal's directory, `DIR`")
 	}
 	if v.moment {
-		fs.Func("rev", "read the files of revision `N` (default: the latest)", cli.RevInto(&e.rev))
+		fs.Func("rev", "read the files of revision `N`, or \"latest\" for the last saved state", e.setRev)
 		readTime := func(text string) (err error) {
 			e.at, err = cli.ParsePast(text, time.Now())
 			return err

@@ -66,6 +66,10 @@ type Journal struct {
 	// time.
 	LastContact time.Time `json:"last_contact,omitzero"`
 
+	// Polled is when a backup sent the request that ClusterRev answers. It is zero for a member's journal,
+	// which asks only its own node.
+	Polled time.Time `json:"polled,omitzero"`
+
 	// NoSnapshot is true if Errors[Watch] is an ErrNoSnapshot.
 	NoSnapshot bool `json:"no_snapshot,omitempty"`
 
@@ -78,6 +82,12 @@ type Journal struct {
 	DroppedLogLines int64 `json:"dropped_log_lines,omitempty"`
 
 	proto.Verification
+}
+
+// HasAllUpTo reports whether a backup has saved every change that its cluster had made by time t, on the
+// backup's clock.
+func (h *Journal) HasAllUpTo(t time.Time) bool {
+	return !h.Polled.Before(t) && h.Durable > 0 && h.LagRevs == 0 && h.Errors[Watch] == ""
 }
 
 // Component is a part of the writer that can fail on its own. A success clears only the error of

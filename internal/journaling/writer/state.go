@@ -113,7 +113,7 @@ func (s *state) setClusterRev(rev int64, node string, at time.Time) {
 	defer s.mu.Unlock()
 	s.now.ClusterRev, s.now.Node = rev, node
 	if !s.contact.IsZero() {
-		s.contact = at
+		s.contact, s.now.Polled = at, at.UTC()
 	}
 	delete(s.now.Errors, status.Cluster)
 	s.updateLag(at)

@@ -29,8 +29,11 @@ func importVerb() verb {
 - A file with another value is a conflict, and is kept without -force. An
   interrupted import can be repeated.
 - If a path would be too long, nothing is written. TTLs start again.
-- Exit status 5: there were conflicts. 65: the snapshot is damaged, and its
-  readable part was written. Otherwise that of the first failed write.
+- With -to, nothing is written if a user could read the copy of a file that its
+  rules deny, as in "doozer cp".
+- Exit status 5: there were conflicts, or a file would be exposed. 65: the
+  snapshot is damaged, and its readable part was written. 66: the journal lacks
+  that time. Otherwise that of the first failed write.
 `,
 		setup: func(fs *flag.FlagSet) action {
 			var im importer
@@ -39,6 +42,7 @@ func importVerb() verb {
 			fs.StringVar(&im.pattern, "glob", all, "write only files that match the glob `G`")
 			fs.StringVar(&im.to, "to", "/", "write them below the directory `path`")
 			fs.BoolVar(&im.force, "force", false, "overwrite existing files")
+			im.origin.AddFlags(fs)
 			return withReason(fs, im.withCluster(im.run))
 		},
 	}
@@ -49,6 +53,7 @@ type importer struct {
 	target
 	from, pattern, to string
 	force             bool
+	origin            undocmd.Copy
 }
 
 func (im *importer) run(ctx context.Context, e *env, _ []string) error {
@@ -117,6 +122,14 @@ func (im *importer) checkFlags(e *env) error {
 // error if the cluster does not have all of them.
 func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, files []putfiles.File) error {
 	cmd := undocmd.Command{Client: c, Program: "doozer-backup", Errs: e.errs}
+	paths := make([]string, len(files))
+	for i := range files {
+		paths[i] = files[i].Path
+	}
+	im.origin.From, im.origin.To = "/", cmp.Or(im.to, "/")
+	if err := cmd.CheckCopy(ctx, im.origin, paths); err != nil {
+		return fmt.Errorf("nothing was written: %w", err)
+	}
 	w, err := cmd.NewWriter(ctx, undo.NewMark(undo.Import), nil)
 	if err != nil {
 		return err

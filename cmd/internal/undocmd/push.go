@@ -19,6 +19,7 @@ import (
 type Push struct {
 	undo.Merge           // the source's files, with undo.Unwritten in place of a revision, and their target
 	Mark       undo.Mark // the label, stored with each write, by which undo recognizes the command's writes
+	Copy       Copy
 
 	Since  *int64 // replace and delete only files that have not changed after this revision
 	DryRun bool
@@ -93,6 +94,9 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 	}
 	if len(p.Blocked) > 0 {
 		return blockedError(p)
+	}
+	if err := cmd.CheckPlannedCopy(ctx, push.Copy, p, push.DryRun); err != nil {
+		return err
 	}
 
 	refusal, err := cmd.findRefusal(ctx, p, push.OverwriteFlags, push.DryRun)

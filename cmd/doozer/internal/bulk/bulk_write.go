@@ -30,8 +30,9 @@ import (
 type bulkWrite struct {
 	*subcmd.Invocation
 	pushFlags
-	mark    undo.Mark // tags the writes as one command, for log and undo
-	dir     string    // the directory of all files
+	mark    undo.Mark    // tags the writes as one command, for log and undo
+	dir     string       // the directory of all files
+	origin  undocmd.Copy // where the files of a copy come from
 	files   []*plannedFile
 	skip    bool // keep existing files
 	leftOut leftOut
@@ -156,9 +157,12 @@ func (p *bulkWrite) checkFiles() error {
 // compareWithTree plans the writes against the current tree. It marks each file as still to be written,
 // skipped, or already present.
 func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
-	m := p.merge(undo.CopySessions)
-	if p.target, p.plan, err = newCommand(p.Invocation).PlanMerge(ctx, &m); err != nil {
+	cmd, m := newCommand(p.Invocation), p.merge(undo.CopySessions)
+	if p.target, p.plan, err = cmd.PlanMerge(ctx, &m); err != nil {
 		return explainTransfer(err)
+	}
+	if err := cmd.CheckPlannedCopy(ctx, p.origin, &p.plan, p.isDryRun); err != nil {
+		return err
 	}
 	outcomes := make(map[string]putfiles.Outcome, len(p.plan.Changes)+len(p.plan.Kept))
 	for _, c := range p.plan.Changes {

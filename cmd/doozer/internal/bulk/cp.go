@@ -53,7 +53,7 @@ exactly what the preview has shown, give its revision to -r and
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var c copier
 		flags.BoolVar(&c.skip, "n", false, "keep existing files")
-		flags.BoolVar(&c.expose, "expose", false, "copy files even if a user could then read one that its rules deny")
+		c.origin.AddFlags(flags)
 		c.pushFlags.add(flags, "delete the files below <to> that <from> lacks", "a revision, such as that of the preview")
 		return c.copySubtree
 	},
@@ -82,7 +82,6 @@ func completeTransfer(c *subcmd.Completing, args []string, word string) []string
 type copier struct {
 	bulkWrite
 	source *sourceTree
-	expose bool
 }
 
 func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -108,9 +107,7 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 		c.addFile(undo.Rebase(path, t.Path, c.dir), path, f.Value, f.Session, f.Lifetime)
 	}
 
-	if err := c.checkExposure(ctx); err != nil {
-		return nothingWritten(err)
-	}
+	c.origin.From, c.origin.To = t.Path, c.dir
 	c.mark = undo.NewMark(undo.Copy, t.Path, c.dir)
 	if !c.isPush() {
 		return c.writeFiles(ctx)
@@ -119,27 +116,6 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 		return nothingWritten(err)
 	}
 	return c.pushFiles(ctx, c.checkDeletions)
-}
-
-// checkExposure returns an error if a user could read the copy of a file that its rules deny. A dry run
-// only reports that.
-func (c *copier) checkExposure(ctx context.Context) error {
-	if c.expose {
-		return nil
-	}
-	cmd, paths := newCommand(c.Invocation), c.source.sortedPaths()
-	err := cmd.CheckExposure(ctx, c.source.Path, func(yield func(from, to string) bool) {
-		for _, path := range paths {
-			if !yield(path, undo.Rebase(path, c.source.Path, c.dir)) {
-				return
-			}
-		}
-	})
-	if c.isDryRun {
-		cmd.ReportFailure(err)
-		return nil
-	}
-	return err
 }
 
 // checkPromotion returns an error if -delete would delete the source, or all of the target.

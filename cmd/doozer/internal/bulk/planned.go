@@ -80,7 +80,7 @@ func (f *pushFlags) isPush() bool { return f.deletes || f.since != nil }
 // error.
 func (p *bulkWrite) pushFiles(ctx context.Context, checkDeletions func(context.Context, []string) error) error {
 	push := undocmd.Push{
-		Merge: p.merge(undo.LeaveSessions), Mark: p.mark, Since: p.since, DryRun: p.isDryRun,
+		Merge: p.merge(undo.LeaveSessions), Mark: p.mark, Copy: p.origin, Since: p.since, DryRun: p.isDryRun,
 		OverwriteFlags: "-f or -unchanged-since", CheckDeletions: checkDeletions,
 	}
 	push.Delete = p.deletes

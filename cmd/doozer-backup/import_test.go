@@ -12,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/fakenode"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
 )
@@ -102,4 +103,32 @@ func TestImportGivesUp(t *testing.T) {
 	assert.T(t, strings.Contains(out.String(), "not tried") && !strings.Contains(out.String(), "1000 failed"),
 		out.String())
 	assert.Equal(t, 0, matching(t, n, all))
+}
+
+func TestImportExposesOnlyOnRequest(t *testing.T) {
+	snap := saveFiles(t, 2, func(i int) string { return []string{"/app/keys/tls", "/app/title"}[i] })
+	n, addr := serveWithUsers(t, map[string]string{"dev": "read /**\nnone /app/keys\nnone /safe/app/keys"})
+	t.Setenv(secretenv.RWVariable, "write")
+	for _, c := range []struct {
+		flags         string
+		status, files int
+	}{
+		{"-to /old", 5, 0},
+		{"-to /old -glob /app/title", 0, 1},
+		{"-to /safe", 0, 1},
+		{"-to /", 0, 1},
+		{"-to /old -expose", 0, 2},
+	} {
+		var said bytes.Buffer
+		args := append([]string{"import", "-a", addr, "-from", snap}, strings.Fields(c.flags)...)
+		assert.Equal(t, c.status, run(t.Context(), args, nil, &said, &said), c.flags, said.String())
+		assert.Equal(t, c.files, matching(t, n, "/old/**"), c.flags)
+	}
+}
+
+func TestImportOfEmptyTree(t *testing.T) {
+	_, addr := mustServe(t)
+	var said bytes.Buffer
+	args := []string{"import", "-a", addr, "-from", saveFiles(t, 0, nil), "-to", "/copy"}
+	assert.Equal(t, 0, run(t.Context(), args, nil, &said, &said), said.String())
 }

@@ -80,9 +80,12 @@ func TestSnapshotLocal(t *testing.T) {
 	}
 }
 
-// TestCopiesOfUser checks that snapshot and run save a part of the tree only on request, and that
-// verify and status then say so.
-func TestCopiesOfUser(t *testing.T) {
+// userSecret is the secret of each user of serveWithUsers.
+var userSecret = strings.Repeat("x", rights.MinSecret)
+
+// serveWithUsers starts a node with the secrets "write" and "read". rules has the rules of each user.
+func serveWithUsers(t *testing.T, rules map[string]string) (n *fakenode.Node, addr string) {
+	t.Helper()
 	secrets, err := access.New("write", "read")
 	assert.Equal(t, nil, err)
 	st, err := store.New(store.Config{})
@@ -92,25 +95,31 @@ func TestCopiesOfUser(t *testing.T) {
 	n, end, err := fakenode.ServeAt(l, server.Config{Store: st, Secrets: secrets})
 	assert.Equal(t, nil, err)
 	t.Cleanup(end)
-	plain := strings.Repeat("x", rights.MinSecret)
-	secret, err := rights.NewSecret("1", plain)
+	secret, err := rights.NewSecret("1", userSecret)
 	assert.Equal(t, nil, err)
 	n.Do(func() {
 		n.Write(ctl.Name, "c")
 		n.Write(ctl.ID, "ID")
-		n.Write(rights.FilePath("all"), secret.String()+"\nread /**")
-		n.Write(rights.FilePath("admin"), secret.String()+"\nadmin")
+		for name, text := range rules {
+			n.Write(rights.FilePath(name), secret.String()+"\n"+text)
+		}
 		assert.Equal(t, 0, len(n.Users().Change(nil, st.View)))
 	})
+	return n, l.Addr().String()
+}
 
+// TestCopiesOfUser checks that snapshot and run save a part of the tree only on request, and that
+// verify and status then say so.
+func TestCopiesOfUser(t *testing.T) {
+	_, addr := serveWithUsers(t, map[string]string{"all": "read /**", "admin": "admin"})
 	for _, c := range []struct {
 		variable, secret string
 		part             bool
 	}{
 		{secretenv.ROVariable, "read", true},
 		{secretenv.RWVariable, "write", false},
-		{secretenv.UserVariable, "all:" + plain, true},
-		{secretenv.UserVariable, "admin:" + plain, false},
+		{secretenv.UserVariable, "all:" + userSecret, true},
+		{secretenv.UserVariable, "admin:" + userSecret, false},
 	} {
 		t.Setenv(c.variable, c.secret)
 		ends := func(ctx context.Context, want int, args ...string) {
@@ -118,7 +127,7 @@ func TestCopiesOfUser(t *testing.T) {
 			var errs testcluster.Output
 			assert.Equal(t, want, run(ctx, args, nil, &errs, &errs), c.secret, args, errs.String())
 		}
-		ctx, addr, snap, dir := t.Context(), l.Addr().String(), filepath.Join(t.TempDir(), "x.snap"), t.TempDir()
+		ctx, snap, dir := t.Context(), filepath.Join(t.TempDir(), "x.snap"), t.TempDir()
 		if !c.part {
 			ends(ctx, 0, "snapshot", "-a", addr, "-o", snap)
 			ends(ctx, 0, "verify", snap)

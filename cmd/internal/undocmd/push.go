@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/undo"
-	"github.com/ha/doozer/proto"
 )
 
 // Push is an import or a copy with -delete or -unchanged-since. Like an undo, it shows its changes
@@ -111,7 +111,8 @@ func (cmd *Command) checkPush(ctx context.Context, push *Push, g *undo.Goal, p *
 }
 
 // checkSince implements -unchanged-since. It returns an error if a file that the push would change
-// differs from its state at revision push.Since.
+// differs from its state at revision push.Since. If no node keeps that revision, it also refuses to create a
+// file, as a compare-and-set does: the file may have been deleted since.
 //
 // As an exception, an import may correct an earlier import that has been undone since. A copy may not,
 // because its revision comes from a dry run that has not shown the undo.
@@ -126,7 +127,7 @@ func (cmd *Command) checkSince(ctx context.Context, push *Push, g *undo.Goal, ch
 	if since > 0 && len(conflicts) > 0 {
 		err := then.GoBackTo(ctx, cmd.source(), since)
 		if errors.Is(err, client.ErrTooLate) {
-			then.Want, err = cmd.findDeleted(ctx, since, g, conflicts)
+			return cmd.refuseUnknownChanges(since, g.Now, conflicts)
 		}
 		if err != nil {
 			return err
@@ -170,32 +171,23 @@ func (cmd *Command) findCorrectedUndo(ctx context.Context, g *undo.Goal, since i
 	return paths
 }
 
-// findDeleted approximates the state at revision since, which no node keeps any longer. It returns,
-// without values, the files that the sorted changes would create and whose deletion after that revision
-// is still in the log.
-func (cmd *Command) findDeleted(ctx context.Context, since int64, g *undo.Goal, all []undo.Change) (undo.Tree, error) {
-	created := pathsOf(filter(all, func(c undo.Change) bool { return !c.Is.Exists() }))
-	if len(created) == 0 {
-		return nil, nil
+// refuseUnknownChanges returns the error for a push whose revision since no node keeps. Each of the conflicts
+// is a file that was written after since, or is missing.
+func (cmd *Command) refuseUnknownChanges(since, now int64, conflicts []undo.Change) error {
+	written := pathsOf(filter(conflicts, func(c undo.Change) bool { return c.Is.Exists() }))
+	missing := pathsOf(filter(conflicts, func(c undo.Change) bool { return !c.Is.Exists() }))
+	var causes []string
+	if len(written) > 0 {
+		cmd.report("make the same changes in the source, or overwrite them with -unchanged-since %d", now)
+		causes = append(causes, fmt.Sprintf("changed since revision %d: %s", since, ListText(written)))
 	}
-	cmd.report("no node keeps revision %d, so a file that was deleted long ago counts as new", since)
-
-	deleted := make(undo.Tree)
-	for wanted := (proto.LogFilter{From: since + 1, To: g.Now, Clients: true}); ; {
-		page, err := cmd.Client.Log(ctx, g.Root, wanted)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range page.Changes {
-			if _, isCreated := slices.BinarySearch(created, c.Path); isCreated {
-				deleted[c.Path] = undo.File{Rev: since}
-			}
-		}
-		if !page.More {
-			return deleted, nil
-		}
-		wanted = wanted.After(page)
+	if len(missing) > 0 {
+		cmd.report("if the missing files are new, create them with -unchanged-since %d. To keep the revision recent, "+
+			"also run this command on a schedule: a run without changes prints the present one", now)
+		causes = append(causes, fmt.Sprintf("no node keeps revision %d, so these files may have been deleted since: %s",
+			since, ListText(missing)))
 	}
+	return refusalf(client.ErrRevMismatch, "%s", strings.Join(causes, "; "))
 }
 
 // checkPushed returns an error unless the directory matches the source at rev, the revision that Push

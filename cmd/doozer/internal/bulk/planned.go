@@ -84,11 +84,17 @@ func (p *bulkWrite) pushFiles(ctx context.Context, checkDeletions func(context.C
 		OverwriteFlags: "-f or -unchanged-since", CheckDeletions: checkDeletions,
 	}
 	push.Delete = p.deletes
+	write := func(cmd *undocmd.Command) (int64, error) {
+		if push.Since != nil { // another node may still keep that revision
+			cmd.History = p.OpenHistory()
+			defer cmd.History.Close()
+		}
+		return cmd.Push(ctx, &push)
+	}
 	if push.DryRun {
-		_, err := newCommand(p.Invocation).Push(ctx, &push)
+		_, err := write(newCommand(p.Invocation))
 		return explainTransfer(err)
 	}
-	write := func(cmd *undocmd.Command) (int64, error) { return cmd.Push(ctx, &push) }
 	return explainTransfer(writePlanned(ctx, p.Invocation, write))
 }
 

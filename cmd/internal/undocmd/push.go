@@ -79,6 +79,9 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 	}
 	deleted := countDeletions(p.Changes)
 	cmd.report("%s written, %d deleted", filesText(len(p.Changes)-deleted), deleted)
+	if push.Since != nil && len(push.Files) == 0 && !push.Delete {
+		return *push.Since, nil // no file was compared, so a later revision would hide changes from the next push
+	}
 	return r.rev, nil
 }
 

@@ -40,52 +40,39 @@ var ImportVerb = subcmd.Verb{
     3 files written, 0 there already, 0 skipped
 
 - Nothing is written if the input is invalid, or if a file exists with another
-  value and neither -f nor -n is given. An interrupted import can be repeated.
-- Without -f, not even a concurrent write is overwritten. With -f, a file gets
-  the TTL of the source, or none. A file that would keep a TTL which the source
-  lacks needs -f or -n.
-- -dry-run prints the diff of the same command line, and says if it would
-  fail.
-- Standard error gets the "doozer undo" for this import, which includes the
-  interrupted runs that it has finished.
+  value. -n keeps such a file. -f gives it the value and the TTL of the source.
+- A lasting file needs -f or -n too if its target has a TTL or a session, which
+  would delete it.
+- A .json, .yaml or .yml file that parses is not replaced by a text that does
+  not, or that repeats a key, without -force-invalid. -strict-all refuses such a
+  text in new files too.
 - Up to 512 files and 2 MiB are one transaction. A larger import stops at the
-  first error, and lists what was written.
-- An exported ephemeral file is skipped if its session does not exist, or if it
-  is a place in a lock or an election.
-- .git, .hg, .svn, .bzr and .jj are skipped.
-- Invalid JSON or YAML, or a repeated key, replaces a valid text only with
-  -force-invalid. In other files it gets a warning: -strict-all refuses all
-  three, and -strict invalid JSON.
-- Empty input may be a failed export, and is refused without -force-empty.
-- A symbolic link is copied as its target. The target must be inside the
-  directory or tracked by the same git repository, so that a link cannot publish
-  a local secret. The source directory itself may be any link.
+  first error, and can be repeated. The printed "doozer undo" covers all runs.
+- Skipped: .git, .hg, .svn, .bzr and .jj; locks and elections; and files whose
+  session does not exist.
+- A symbolic link is copied as its target, which must be inside the directory or
+  tracked by the same git repository. So a link cannot publish a local secret.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
 
 To keep <path> in sync with a source such as a git checkout, add -delete,
--unchanged-since or both. import then lists the changes, and prints the revision
-for the next -unchanged-since. See "doozer help doc/guide-configuration.md".
+-unchanged-since or both. import then lists the changes, with values only on a
+terminal, and prints the revision for the next -unchanged-since. See
+"doozer help doc/guide-configuration.md".
 
     $ doozer import -delete -strict-all -unchanged-since 17 conf.d /config
     24
 
-With these flags:
-
-- Values appear only on a terminal, or with -dry-run. A log gets the paths.
 - -delete refuses /, and spares session files and files that you cannot see.
-- An empty directory may be a failed checkout, and deletes nothing without
-  -force-empty. A .gitkeep confirms an empty subdirectory.
-- One "doozer undo <path>" undoes the whole import. After that, -unchanged-since
-  refuses the same source, but accepts a corrected one.
-- If another client changes a file meanwhile, that change stays, and the import
-  fails. An import of up to 510 files then normally writes nothing, if you may
-  read the whole directory.
-- -unchanged-since notices a deletion only as far back as the journal reaches.
-  After that, import warns, and creates the file again.
-- Each file gets the TTL of the source, or loses its own.
-- An import of several transactions says so first, and deletes last.
-- Exit status 5: a file has changed since that revision. 65: the source may be
-  incomplete, or has an invalid text.
+- A failed checkout or export must not delete files. So -delete needs
+  -force-empty for an empty source or subdirectory (a .gitkeep confirms the
+  latter), and -trust-lines for JSON lines.
+- -unchanged-since creates no file if no node keeps that revision, because the
+  file may have been deleted since.
+- After an undo, -unchanged-since refuses the same source, but accepts a
+  corrected one.
+- A concurrent change stays, and the import fails.
+- Exit status 5: a file has another value, or may have changed since that
+  revision. 65: the source may be incomplete, or has an invalid text.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var im importer
@@ -109,9 +96,10 @@ type importer struct {
 	texts    subcmd.TextCheck
 
 	forceInvalid bool              // -force-invalid; -f cannot stand for it, because a script has that in every import
-	forceEmpty   bool              // -force-empty: an empty source or subdirectory is accepted
+	forceEmpty   bool              // -force-empty: -delete accepts an empty source or subdirectory
 	trustLines   bool              // -trust-lines: -delete accepts JSON lines as the source
 	hasNoEnd     bool              // the source's format has no end marker that would reveal truncation
+	hasEmptyPart bool              // the source has an answer of etcd without keys
 	emptyFolders map[string]string // the empty local subdirectories, by their paths in the tree
 }
 
@@ -194,8 +182,8 @@ func (im *importer) readDump(in io.ReadCloser, name string) error {
 	if err != nil {
 		return err
 	}
-	if !contents.HasText && !im.forceEmpty && !im.deletes { // for -delete, see checkComplete
-		return validate.Errorf("%s is empty: has the export failed? (-force-empty accepts that)", name)
+	if !contents.HasText { // the export of an empty tree; checkComplete keeps it from deleting files
+		contents.Caveat = name + " is empty"
 	}
 	im.takeContents(contents)
 	return nil
@@ -227,7 +215,7 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 // large import is not in memory twice.
 func (im *importer) takeContents(c *foreign.Contents) {
 	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
-	im.caveat, im.hasNoEnd = c.Caveat, c.HasNoEnd
+	im.caveat, im.hasNoEnd, im.hasEmptyPart = c.Caveat, c.HasNoEnd, c.HasEmptyPart
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
 		planned := im.addFile(im.under+f.Path, f.From, f.Value, f.Session, f.Lifetime)

@@ -16,16 +16,13 @@ import (
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	im.pushFlags.add(flags, "delete the files below <path> that the source lacks",
 		"the revision that the last push has printed, or 0 for the first")
-	flags.BoolVar(&im.forceEmpty, "force-empty", false,
-		"accept empty input, and let -delete delete all files of an empty source or subdirectory")
-	flags.BoolVar(&im.trustLines, "trust-lines", false, "allow -delete with JSON lines, which could be truncated")
+	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete accept an empty source or subdirectory")
+	flags.BoolVar(&im.trustLines, "trust-lines", false, "let -delete accept JSON lines, which do not show if they are cut off")
 }
 
 // checkPushFlags rejects flags and targets that are invalid whatever the source contains.
 func (im *importer) checkPushFlags() error {
 	switch {
-	case im.trustLines && !im.deletes:
-		return subcmd.UsageError("-trust-lines needs -delete")
 	case im.deletes && im.dir == "/": // as for deldir: "/$APP" is the root if the variable is unset
 		return subcmd.UsageError("-delete does not work on the root: name a directory below it")
 	case im.isPush() && ctl.Contains(im.dir):
@@ -53,6 +50,8 @@ func (im *importer) checkComplete() error {
 	case !im.forceEmpty && !slices.ContainsFunc(im.files, isContent):
 		return validate.Errorf("the source is empty, so -delete would delete all of %s (-force-empty does that)",
 			im.dir)
+	case !im.forceEmpty && im.hasEmptyPart:
+		return validate.Error("an answer of etcd has no keys, so -delete would delete its files (-force-empty does that)")
 	}
 	return nil
 }

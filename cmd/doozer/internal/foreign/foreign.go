@@ -14,11 +14,12 @@ import (
 
 // Contents is the result of reading a source.
 type Contents struct {
-	Files    []*File // in the order of the source
-	LeftOut  LeftOut
-	Caveat   string // a warning for the user about data that may be missing
-	HasText  bool   // the input has more than blanks
-	HasNoEnd bool   // the input is JSON lines, whose truncation cannot be detected
+	Files        []*File // in the order of the source
+	LeftOut      LeftOut
+	Caveat       string // a warning for the user about data that may be missing
+	HasText      bool   // the input has more than blanks
+	HasNoEnd     bool   // the input is JSON lines, whose truncation cannot be detected
+	HasEmptyPart bool   // the input has an answer of etcd without keys
 
 	emptyKeys []*File // Consul and etcd keys with an empty value, which may be directories
 }

@@ -106,8 +106,8 @@ func TestIndentedEtcdAnswer(t *testing.T) {
 		_, err := Read(strings.NewReader(text[:len(text)-2]), "in")
 		assert.Equal(t, "in: unexpected end of JSON input", fmt.Sprint(err))
 	}
-	_, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in")
-	assert.T(t, errors.Is(err, errNoEtcdKeys), err)
+	empty, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in")
+	assert.T(t, err == nil && empty.HasEmptyPart && len(empty.Files) == 0, err)
 }
 
 // The error names the wrong entries in their order, and wraps the first one.

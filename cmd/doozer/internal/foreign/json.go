@@ -125,8 +125,11 @@ func (c *Contents) addLine(line []byte, where string) error {
 	return nil
 }
 
-// errNoEtcdKeys is the error of an answer of etcd without the field "kvs".
-const errNoEtcdKeys = validate.Error(`this answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`)
+// noteEmptyEtcdAnswer notes an answer of etcd without the field "kvs", as it is for a range without keys.
+func (c *Contents) noteEmptyEtcdAnswer() {
+	c.HasEmptyPart = true
+	c.Caveat = `an answer of etcd has no keys: "etcdctl get --prefix '' -w json" prints all`
+}
 
 // addEtcdAnswer adds the keys in an answer of etcd. Any other object without a path is an error.
 func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
@@ -138,7 +141,8 @@ func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 	case o.kvs != nil:
 		return c.readArray(bytes.NewReader(o.kvs), `"kvs"`)
 	case etcd.Header != nil:
-		return errNoEtcdKeys
+		c.noteEmptyEtcdAnswer()
+		return nil
 	}
 	return validate.Error(`there is no "path"`)
 }

@@ -110,13 +110,13 @@ func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {
 	if err == nil {
 		_, err = s.Token()
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		wrong.Add(streamError(name, err))
-	case !hasKeys:
-		wrong.AddAt(name, errNoEtcdKeys)
-	default:
-		wrong.Add(c.readDump(io.MultiReader(s.Buffered(), in), name))
+		return wrong.Err()
 	}
+	if !hasKeys {
+		c.noteEmptyEtcdAnswer()
+	}
+	wrong.Add(c.readDump(io.MultiReader(s.Buffered(), in), name))
 	return wrong.Err()
 }

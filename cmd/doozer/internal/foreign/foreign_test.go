@@ -52,6 +52,12 @@ func TestRead(t *testing.T) {
 			files:   []File{{Path: "/d", Value: []byte("x"), From: "in, object 1", IsDir: true}},
 			leftOut: LeftOut{OfSessions: 1, Flags: 1},
 		},
+		"Consul, with rounded flags": {
+			dump: `[{"key":"a/.lock","flags":3304740253564472300,"value":""},` +
+				`{"key":"b/.lock","flags":1.6210313421097357e+19,"value":""},{"key":"c/.lock","flags":1,"value":"eA=="}]`,
+			files:   []File{{Path: "/c/.lock", Value: []byte("x"), From: "in, object 3"}},
+			leftOut: LeftOut{OfSessions: 2, Flags: 1},
+		},
 		"etcd": {
 			dump:    `{"header":{},"kvs":[{"key":"YQ==","create_revision":2,"value":"eA==","lease":5}],"more":true}`,
 			files:   []File{{Path: "/a", Value: []byte("x"), From: `"kvs", object 1`, Session: "etcd-lease-5"}},

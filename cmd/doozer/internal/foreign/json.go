@@ -10,10 +10,8 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/agnivade/levenshtein"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
@@ -79,7 +77,7 @@ func (c *Contents) addLine(line []byte, where string) error {
 	var o importedObject
 	fields := o.jsonFields()
 	if err := strictjson.ReadKnown(line, fields, func(key string) bool {
-		return !isMisspelt(key, fields)
+		return !differsOnlyInCase(key, fields)
 	}); err != nil {
 		return explainLine(string(line), err)
 	}
@@ -185,15 +183,10 @@ func (o *importedObject) jsonFields() map[string]any {
 	}
 }
 
-// isMisspelt reports whether an unknown key is an anagram of a known one, or differs in one letter.
-func isMisspelt(key string, known map[string]any) bool {
-	sorted := func(word string) string {
-		letters := []byte(strings.ToLower(word))
-		slices.Sort(letters)
-		return string(letters)
-	}
+// differsOnlyInCase reports whether an unknown key is a known one in another letter case, as "TTL" is.
+func differsOnlyInCase(key string, known map[string]any) bool {
 	for name := range known {
-		if sorted(key) == sorted(name) || levenshtein.ComputeDistance(key, name) == 1 {
+		if strings.EqualFold(key, name) {
 			return true
 		}
 	}
@@ -253,13 +246,23 @@ func explainLine(line string, err error) validate.Error {
 	return validate.Error(err.Error())
 }
 
-// consulLockFlags are the flags of the keys that Consul's own locks and semaphores consist of.
-var consulLockFlags = map[string]bool{"3304740253564472344": true, "16210313421097356768": true}
+// The flags of the keys that Consul's own locks and semaphores consist of.
+const (
+	consulLockFlags      = 3304740253564472344
+	consulSemaphoreFlags = 16210313421097356768
+)
+
+// isConsulLock reports whether flags are those of a lock or a semaphore. It compares them as float64, because
+// tools such as jq and Node.js round each number of a file that they edit to that type.
+func isConsulLock(flags string) bool {
+	n, err := strconv.ParseFloat(flags, 64)
+	return err == nil && (n == consulLockFlags || n == consulSemaphoreFlags)
+}
 
 // addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
 func (c *Contents) addConsulKey(o *importedObject, where string) error {
 	flags := string(o.consulFlags)
-	if o.Session != "" || consulLockFlags[flags] {
+	if o.Session != "" || isConsulLock(flags) {
 		c.LeftOut.OfSessions++
 		return nil
 	}

@@ -26,8 +26,9 @@ func importVerb() verb {
     $ doozer-backup import -from prod.snap -glob '/config/**' -to /old
     812 written, 0 there already, 0 conflicts, 0 failed
 
-- A file with another value is a conflict, and is kept without -force. An
-  interrupted import can be repeated.
+- A file with another value is a conflict, and is kept without -force. So is a
+  file with a TTL or a session, if the saved one had none. An interrupted import
+  can be repeated.
 - If a path would be too long, nothing is written. TTLs start again.
 - With -to, nothing is written if a user could read the copy of a file that its
   rules deny, as in "doozer cp".
@@ -143,7 +144,7 @@ func (im *importer) writeFiles(ctx context.Context, e *env, c *client.Client, fi
 		count[r.Outcome]++
 		untried--
 		if r.Outcome == putfiles.Conflict {
-			e.warn("conflict: %s already exists with a different value", files[i].Path)
+			e.warn("conflict: %s already exists with a different value, or would not last", files[i].Path)
 		} else if r.Err != nil {
 			e.warn("%v", r.Err) // the error already names the file
 			failure = cmp.Or(failure, r.Err)

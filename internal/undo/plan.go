@@ -229,6 +229,8 @@ func compare(room []Change, paths []string, is, want Tree, rule SessionRule) (p 
 		old, f := is[path], want[path]
 		isChanged := false
 		switch {
+		case rule == CopySessions && old.Session != "" && f.isOrdinary():
+			isChanged = true // even with the same value, the file has to leave its session
 		case old.Equals(f), rule != LeaveSessions && old.hasContentOf(f):
 		case rule == CopySessions, rule == ShowSessions && (old.isOrdinary() || f.isOrdinary()):
 			isChanged = true

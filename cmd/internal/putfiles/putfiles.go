@@ -27,11 +27,11 @@ type File struct {
 
 	Session  string        // the session that is to own the file, or ""
 	Lifetime time.Duration // the TTL, or 0 for none
-	Expires  bool          // the existing file has a TTL, as far as the caller knows
+	Expires  bool          // the existing file has a TTL or a session, as far as the caller knows
 }
 
-// EndsLifetime reports whether the write has to remove the existing file's TTL, which would otherwise
-// stay.
+// EndsLifetime reports whether the write has to remove the existing file's TTL or session, which would
+// otherwise stay.
 func (f *File) EndsLifetime() bool { return f.Expires && f.Lifetime == 0 && f.Session == "" }
 
 // AppendSteps appends the steps that write the file with its session or TTL. The steps fail if the file
@@ -61,7 +61,7 @@ const (
 	NotTried Outcome = ""
 	Written  Outcome = "written"
 	Already  Outcome = "already"  // the file exists with the same value
-	Conflict Outcome = "conflict" // the file has another value, and overwriting is off
+	Conflict Outcome = "conflict" // the file has another value or would not last, and overwriting is off
 	Skipped  Outcome = "skipped"  // the file is no longer wanted, as when its session has ended
 	Failed   Outcome = "not written"
 	Unknown  Outcome = "unknown"
@@ -197,14 +197,15 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 
 		value, rev, err := w.Client.Get(ctx, f.Path)
 		var lifetime time.Duration
-		if err == nil && w.Force {
-			lifetime, err = w.readLifetime(ctx, f.Path)
-			f.Expires = lifetime > 0
+		if err == nil {
+			lifetime, f.Expires, err = w.readLink(ctx, f.Path)
 		}
 		switch {
 		case err != nil:
 			return last // the write's error is more useful than the read's
-		case w.Force && f.Session == "" && f.Lifetime != lifetime:
+		case w.Force && (f.Session == "" && f.Lifetime != lifetime || f.EndsLifetime()):
+		case rev > known && f.EndsLifetime() && last.Outcome != Unknown:
+			return Result{Outcome: Conflict, Err: client.ErrRevMismatch}
 		case rev > known && bytes.Equal(value, f.Value) && last.Outcome == Unknown:
 			return Result{Outcome: Written, Rev: rev}
 		case rev > known && bytes.Equal(value, f.Value):
@@ -220,18 +221,19 @@ func (w Writer) put(ctx context.Context, f *File) Result {
 	return last
 }
 
-// readLifetime returns the TTL of a file in the cluster, or 0.
-func (w Writer) readLifetime(ctx context.Context, path string) (time.Duration, error) {
-	link, _, err := w.Client.Get(ctx, ctl.Links+path)
+// readLink returns the TTL of a file in the cluster, or 0. expires reports whether the file has a TTL or a
+// session.
+func (w Writer) readLink(ctx context.Context, path string) (lifetime time.Duration, expires bool, _ error) {
+	link, rev, err := w.Client.Get(ctx, ctl.Links+path)
 	for _, noLink := range []error{client.ErrBadPath, client.ErrIsDir, client.ErrNotDir, client.ErrPermission} {
 		if errors.Is(err, noLink) {
-			return 0, nil
+			return 0, false, nil
 		}
 	}
 	if lifetime, ok := ctl.ParseLifetime(string(link)); ok {
-		return lifetime, err
+		return lifetime, true, err
 	}
-	return 0, err
+	return 0, rev > 0, err
 }
 
 func (w Writer) write(ctx context.Context, f *File, known int64) (rev int64, err error) {

@@ -178,7 +178,7 @@ func (p *bulkWrite) compareWithTree(ctx context.Context) (err error) {
 		if !differs {
 			outcome = putfiles.Already
 		}
-		f.Known, f.Expires, f.Outcome = old.Rev, old.Lifetime > 0, outcome
+		f.Known, f.Expires, f.Outcome = old.Rev, old.Lifetime > 0 || old.Session != "", outcome
 	}
 	return nil
 }
@@ -190,7 +190,8 @@ func (p *bulkWrite) checkLives() error {
 		switch {
 		case p.skip, p.Force:
 		case p.endsWithSession(f):
-			return subcmd.Mismatchf("%s belongs to a session, and would be deleted with it (-n or -f accepts that)", f.Path)
+			return subcmd.Mismatchf("%s belongs to a session, and would be deleted with it (-f detaches it, -n keeps it)",
+				f.Path)
 		case f.EndsLifetime():
 			return subcmd.Mismatchf("%s has a TTL, and would be deleted when it expires (-f removes the TTL, -n keeps it)",
 				f.Path)
@@ -206,7 +207,9 @@ func (p *bulkWrite) endsWithSession(f *plannedFile) bool {
 
 // reportLives names the files whose TTL or session will differ from the source's after the write.
 func (p *bulkWrite) reportLives() {
-	p.reportFiles("these files stay with their sessions, and end with them", p.endsWithSession)
+	if p.skip {
+		p.reportFiles("these files stay with their sessions, and end with them", p.endsWithSession)
+	}
 	p.reportFiles("these files already have the value, but a different TTL (-f overwrites it)", func(f *plannedFile) bool {
 		return f.Outcome == putfiles.Already && f.Lifetime != p.target.Is[f.Path].Lifetime
 	})

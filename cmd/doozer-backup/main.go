@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/logqueue"
 	"github.com/ha/doozer/cmd/internal/secrets"
 	"github.com/ha/doozer/internal/journaling/child"
+	"github.com/ha/doozer/internal/journaling/writer"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/journal"
@@ -95,7 +96,10 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		cli.ReportAsJSON(errs, err, status)
 		return status
 	}
-	return reportError(errs, e.clientFile.Explain(err, e.addr))
+	if !errors.Is(err, writer.ErrPartial) { // that error has its own advice, and the login may be right
+		err = e.clientFile.Explain(err, e.addr)
+	}
+	return reportError(errs, err)
 }
 
 // runLine executes a command line. Besides the users' verbs it accepts child.AnswerCommand, with which a

@@ -152,6 +152,10 @@ func TestCopiesOfUser(t *testing.T) {
 		ends(ctx, exitDamage, "verify", "-d", dir)
 		ends(ctx, 0, "restore", "-d", dir, "-force", "-o", snap)
 		ends(ctx, exitDamage, "verify", snap)
-		ends(ctx, 127, "run", "-a", "doozer:?sk=write&ca="+addr, "-d", dir) // more rights do not bring the older files
+
+		// More rights do not bring the older files, and the error does not blame the login.
+		var said testcluster.Output
+		assert.Equal(t, 127, run(ctx, []string{"run", "-a", "doozer:?sk=write&ca=" + addr, "-d", dir}, nil, &said, &said))
+		assert.T(t, strings.HasSuffix(said.String(), "add -partial if that is meant\n"), said.String())
 	}
 }

@@ -23,7 +23,9 @@ func TestMissing(t *testing.T) {
 	}{
 		{get, "", "", "", "DOOZER_RWSECRET is not set; DOOZER_USER or DOOZER_ROSECRET is enough for reads"},
 		{get, "127.0.0.1", "", "ro", "DOOZER_RWSECRET is not set: DOOZER_ROSECRET only allows reads"},
-		{get, withSecret, "", "", "sk in the address is the read-only secret: this needs the read-write secret"},
+		{get, withSecret, "", "", "sk in the address does not allow this"},
+		{get, "", "rw", "", ""},
+		{get, "", "rw", "ro", ""},
 		{access, withSecret, "rw", "", "sk in the address is not a secret of this cluster"},
 		{access, "", "rw", "ro", "DOOZER_RWSECRET is not a secret of this cluster"},
 		{access, "", "", "ro", "DOOZER_ROSECRET is not a secret of this cluster"},

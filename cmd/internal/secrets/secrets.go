@@ -113,13 +113,13 @@ func missingSecretHint(err error, addr string, getenv func(string) string) strin
 		return secretenv.RWVariable + " is not a secret of this cluster"
 	case refused:
 		return secretenv.ROVariable + " is not a secret of this cluster"
-	case strings.Contains(named, ":"):
-		return "sk in the address does not allow this"
 	case named != "":
-		return "sk in the address is the read-only secret: this needs the read-write secret"
+		return "sk in the address does not allow this"
 	case byUser:
 		return "the rules of the user " + user + ` decide; "doozer user list ` + user +
 			`" shows them to administrators`
+	case getenv(secretenv.RWVariable) != "": // no secret allows more
+		return ""
 	case getenv(secretenv.ROVariable) != "":
 		return secretenv.RWVariable + " is not set: " + secretenv.ROVariable + " only allows reads"
 	}

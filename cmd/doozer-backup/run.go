@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unicode"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
@@ -39,6 +40,7 @@ type runConfig struct {
 	keep                   journal.Retention
 	mode                   cli.FileMode
 	keepRevs               quantity.Int
+	keepSize               sizeFlag
 	member, retry, partial bool
 	// node is the flag -node: the settings file of the doozerd whose journal is written, or "".
 	node string
@@ -98,8 +100,7 @@ func (cfg *runConfig) addRunFlags(fs *flag.FlagSet) {
 	fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
 	fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
 	fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
-	fs.Var((*quantity.Size)(&cfg.keep.Bytes), "keep-size",
-		"retain at most this `size`, as in 10GB; 0: unlimited")
+	fs.Var(&cfg.keepSize, "keep-size", "retain at most this `size`, with a unit, as in 10GB; 0: unlimited")
 	fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
 	fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
 	fs.StringVar(&cfg.report, "report", "",
@@ -150,7 +151,12 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	if err := cfg.validate(); err != nil {
 		return err
 	}
-	cfg.warnOfSmallSizes(e)
+	if err := cfg.keepSize.checkUnit(); err != nil {
+		if !cfg.member {
+			return err
+		}
+		e.warn("%v", err) // a node needs its journal in any case
+	}
 	if onlyChecks {
 		return cfg.checkListen()
 	}
@@ -191,18 +197,6 @@ func (cfg *runConfig) runWriter(ctx context.Context, errs io.Writer, log *slog.L
 		return runChild(w)
 	}
 	return writer.Run(ctx, w)
-}
-
-// warnOfSmallSizes warns of each size flag whose value is so small that it is probably a mistake.
-func (cfg *runConfig) warnOfSmallSizes(e *env) {
-	for _, text := range []string{
-		quantity.DoubtSize("-keep-size", cfg.keep.Bytes), quantity.DoubtSize("-segment", int64(cfg.segment)),
-		quantity.DoubtSize("-snapshot-size", int64(cfg.snapshotBytes)),
-	} {
-		if text != "" {
-			e.warn("%s", text)
-		}
-	}
 }
 
 // writerConfig returns the settings of the writer, without its log.
@@ -256,7 +250,7 @@ func runChild(cfg writer.Config) error {
 	return nil
 }
 
-// validate returns an error if the flags are wrong. It also copies -keep-revs to cfg.keep.
+// validate returns an error if the flags are wrong. It also copies -keep-revs and -keep-size to cfg.keep.
 func (cfg *runConfig) validate() error {
 	switch {
 	case cfg.dir == "":
@@ -267,9 +261,6 @@ func (cfg *runConfig) validate() error {
 		return usageError("run: -child requires -member")
 	case cfg.member && cfg.file.Path != "":
 		return usageError("run: -member follows one node, so it cannot be combined with -client-file")
-	case !cfg.member && quantity.DoubtSize("", cfg.keep.Bytes) != "": // a node needs its journal in any case
-		return cli.Usagef("run: -keep-size %d would delete all history: add a unit, as in %[1]dGB, "+
-			"or use -keep-revs 1 if that is meant", cfg.keep.Bytes)
 	case cfg.keep.Age < 0 || cfg.keepRevs < 0:
 		return usageError("run: -keep-age and -keep-revs cannot be negative")
 	}
@@ -288,7 +279,7 @@ func (cfg *runConfig) validate() error {
 	case cfg.member && cfg.report != "":
 		return usageError("run: -member already reports its saved revision, so it cannot be combined with -report")
 	}
-	cfg.keep.Revs = int64(cfg.keepRevs)
+	cfg.keep.Revs, cfg.keep.Bytes = int64(cfg.keepRevs), int64(cfg.keepSize.Size)
 	return nil
 }
 
@@ -301,9 +292,30 @@ func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 		cfg.snapshotBytes = 16 << 20
 	}
 	if !given["keep-size"] {
-		cfg.keep.Bytes = 10 << 30
+		cfg.keepSize.Size = 10 << 30
 	}
 	cfg.newKeep = !given["keep-size"] && !given["keep-age"] && !given["keep-revs"]
+}
+
+// sizeFlag is the value of -keep-size. It needs a unit, because a number that was meant as gigabytes would
+// prune all history.
+type sizeFlag struct {
+	quantity.Size
+	lacksUnit bool
+}
+
+// Set implements flag.Value.
+func (f *sizeFlag) Set(text string) error {
+	f.lacksUnit = !strings.ContainsFunc(text, unicode.IsLetter)
+	return f.Size.Set(text)
+}
+
+// checkUnit returns an error for a limit without a unit.
+func (f *sizeFlag) checkUnit() error {
+	if f.lacksUnit && f.Size > 0 {
+		return cli.Usagef("run: -keep-size %d has no unit: write it as in 10GB, or as %[1]dB for bytes", int64(f.Size))
+	}
+	return nil
 }
 
 // fsyncFlag is the value of -fsync: the time between two commits, or 0 to commit after each batch.

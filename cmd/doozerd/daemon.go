@@ -58,6 +58,9 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	if err := opt.permitNewCluster(); err != nil {
 		return err
 	}
+	if err := begun.awaitSnapshotTime(ctx, opt, log); err != nil {
+		return err
+	}
 	if err := opt.checkNewVolume(); err != nil {
 		log.Error("cannot begin the journal", "err", err)
 		liveness.checkUntilStart(opt.checkNewVolume)

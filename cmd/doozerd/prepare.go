@@ -21,6 +21,7 @@ import (
 type prepared struct {
 	cfg  peer.Config
 	snap *os.File          // the snapshot of -restore, or nil
+	head *journal.Head     // the head of snap
 	page net.Listener      // nil if the web UI is off
 	dns  *dnsserver.Server // nil without -dns
 }
@@ -126,13 +127,8 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if err != nil {
 		return err
 	}
-	rev, err := s.Head.RestoreRev(time.Now())
-	if err != nil {
-		return err
-	}
-	rev = max(rev, opt.restoreAbove+1)
-
-	p.cfg.Restore = &peer.Restore{Rev: rev, FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
+	p.head = s.Head
+	p.cfg.Restore = &peer.Restore{FromID: s.Head.Id, FromRev: s.Head.Rev, Files: s.Files()}
 	if s.Head.ChangeTime() != 0 {
 		p.cfg.Restore.FromTime = time.Unix(0, s.Head.ChangeTime())
 	}
@@ -143,11 +139,5 @@ func (p *prepared) openSnapshot(opt *options) (err error) {
 	if !opt.given["cluster-name"] {
 		p.cfg.Cluster = s.Head.Cluster
 	}
-	// Differences of less than a minute between clocks are normal.
-	if ahead := time.Until(time.Unix(0, s.Head.LastTime)); ahead >= time.Minute && opt.restoreAbove == 0 {
-		return fmt.Errorf("the snapshot is %v newer than this machine's clock, so revisions and fencing tokens could "+
-			"repeat: set the clock, or add -restore-above (doozer help doc/recover-rare.md#revisions-ahead-of-the-clock)",
-			ahead.Round(time.Second))
-	}
-	return p.cfg.Check()
+	return p.chooseRestoreRev(opt)
 }

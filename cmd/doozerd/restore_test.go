@@ -1,17 +1,21 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/journal"
+	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/store"
 )
 
@@ -47,6 +51,7 @@ func TestRestore(t *testing.T) {
 		{0, "", "prod"},
 		{time.Hour, "-c other", "other"},
 		{-time.Hour, "-restore-above 1", "prod"},
+		{-300 * time.Millisecond, "", "prod"},
 	} {
 		begun := store.FirstRev(time.Now())
 		path := saved(t, time.Now().Add(-c.age))
@@ -67,9 +72,8 @@ func TestRestore(t *testing.T) {
 
 // A file that is no snapshot is an error before the node begins.
 func TestRestoreBad(t *testing.T) {
-	path, future := saved(t, time.Now()), saved(t, time.Now().Add(time.Hour))
+	path := saved(t, time.Now())
 	for args, says := range map[string]string{
-		"-restore " + future:                   "set the clock, or add -restore-above",
 		"-restore " + t.TempDir():              "is a directory: use -restore-journal, or make a snapshot of it",
 		"-restore " + path + "x":               "no such file",
 		"-restore-above 7":                     "needs -restore or -restore-journal",
@@ -123,4 +127,25 @@ func TestRestoreAbove(t *testing.T) {
 	defer cl.Close()
 	_, rev, err := cl.Get(t.Context(), "/a")
 	assert.Equal(t, []any{above + 1, nil}, []any{rev, err})
+}
+
+func TestRestoreWaitsForTheSnapshotsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
+		at := time.Now().Add(time.Hour)
+		opt := &options{peer: peer.Config{Addr: "127.0.0.1:0"}, restore: saved(t, at)}
+		p := &prepared{cfg: opt.peer}
+		defer p.close()
+		assert.Equal(t, nil, p.openSnapshot(opt))
+		var said strings.Builder
+		log := slog.New(slog.NewTextHandler(&said, nil))
+
+		interrupted, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		assert.Equal(t, context.DeadlineExceeded, p.awaitSnapshotTime(interrupted, opt, log))
+		assert.T(t, strings.Contains(said.String(), "set the clock, or add -restore-above"), said.String())
+
+		assert.Equal(t, nil, p.awaitSnapshotTime(t.Context(), opt, log))
+		assert.T(t, p.cfg.Restore.Rev >= store.FirstRev(at), p.cfg.Restore.Rev)
+	})
 }

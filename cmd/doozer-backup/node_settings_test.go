@@ -91,7 +91,7 @@ func TestJournalServiceLogsJSON(t *testing.T) {
 	path := filepath.Join(dir, "doozerd.conf")
 	assert.Equal(t, nil, os.WriteFile(path, []byte("logformat = json\nlisten = 127.0.0.1:1\ndata-dir = "+dir+"/data"), 0o600))
 	var errs bytes.Buffer
-	status := run(t.Context(), []string{"run", "-node", path, "-segment", "5", "-listen", "127.0.0.1:99999"}, nil, &errs, &errs)
+	status := run(t.Context(), []string{"run", "-node", path, "-keep-size", "5", "-listen", "127.0.0.1:99999"}, nil, &errs, &errs)
 	assert.Equal(t, exitIO, status)
 	assert.T(t, strings.Contains(errs.String(), `"WARN"`) && strings.Contains(errs.String(), `"ERROR"`), errs.String())
 	for line := range bytes.Lines(errs.Bytes()) {

@@ -1,9 +1,16 @@
-// Package editcheck finds texts that are probably mistakes. It is the one check of JSON and YAML
-// for the web UI and the command line. Nodes accept any value.
+// Package editcheck has the checks of a new value that the command line and the web UI share. Nodes accept any
+// value.
+//
+// A file that has a value is not emptied. A .json, .yaml or .yml file that parses is not replaced by a text that
+// does not parse, or that repeats a key. Only the extension decides the format, because a value cannot: JSON
+// lines, an IPv6 address and most prose all begin like JSON or YAML.
+//
+// Templates read JSON and YAML with the parsers of this package.
 package editcheck
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"path"
 	"strings"
@@ -64,8 +71,7 @@ type parser func(text []byte) ([]repetition, *Problem)
 type format int
 
 const (
-	unknownFormat format = iota
-	otherFormat          // known to be neither JSON nor YAML
+	otherFormat format = iota
 	jsonFormat
 	yamlFormat
 )
@@ -76,23 +82,18 @@ func formatOfName(name string) format {
 		return jsonFormat
 	case ".yaml", ".yml":
 		return yamlFormat
-	case ".env", ".ini", ".md", ".properties", ".toml", ".txt":
-		return otherFormat
 	}
-	return unknownFormat
+	return otherFormat
 }
-
-// IsYAML reports whether CheckFile parses a file with this name as YAML.
-func IsYAML(name string) bool { return formatOfName(name) == yamlFormat }
 
 // CheckFile returns the first problem of a file whose extension says JSON or YAML, or nil. It takes
 // a text of any size.
 func CheckFile(name string, text []byte) *Problem {
 	switch formatOfName(name) {
 	case jsonFormat:
-		return findProblem(parseJSON, text, nil)
+		return findProblem(parseJSON, text)
 	case yamlFormat:
-		return findProblem(parseYAML, text, nil)
+		return findProblem(parseYAML, text)
 	}
 	return nil
 }
@@ -103,50 +104,50 @@ func CheckFile(name string, text []byte) *Problem {
 func CheckJSONLike(old, text []byte) *Problem {
 	d := dialectOf(old)
 	d.trailingCommas = d.trailingCommas && d.comments
-	return findProblem(d.parse, text, nil)
+	return findProblem(d.parse, text)
 }
 
 // Check warns if an edit empties a file, or breaks its JSON or YAML. If the old value does not parse
 // either, as with a template, the result is only a notice.
 //
-// The format comes from the name's extension, or else from the old value. The old value also shows what
-// the file's readers accept: its repeated keys and its dialect of JSON may stay.
+// The old value shows what the file's readers accept: its repeated keys and its dialect of JSON may stay.
 func Check(name string, old, edited []byte) Warning {
-	if isBlank(edited) && !isBlank(old) {
+	if IsBlank(edited) && !IsBlank(old) {
 		return Warning{Text: "the new text is empty"}
 	}
-
-	switch named := formatOfName(name); {
-	case named == jsonFormat, named != yamlFormat && looksLikeJSON(old):
+	switch formatOfName(name) {
+	case jsonFormat:
 		return checkEdit(dialectOf(old).parse, old, edited)
-	case named == yamlFormat, named == unknownFormat && looksLikeYAML(old):
-		if len(edited) > MaxYAML {
-			return Warning{Text: fmt.Sprintf("the new text was not checked: it is YAML of more than %d KiB", MaxYAML>>10)}
-		}
-		if len(old) > MaxYAML {
-			old = nil
-		}
+	case yamlFormat:
 		return checkEdit(parseYAML, old, edited)
 	}
 	return Warning{}
 }
 
 func checkEdit(parse parser, old, edited []byte) Warning {
-	repeated, wasBroken := parse(old)
-	problem := findProblem(parse, edited, repeated)
-	switch {
+	repeated, problem := parse(edited)
+	if problem == nil && len(repeated) == 0 {
+		return Warning{}
+	}
+	allowed, wasBroken := parse(old)
+	switch problem = cmp.Or(problem, findRepetition(repeated, allowed)); {
 	case problem == nil:
 		return Warning{}
-	case wasBroken != nil && !isBlank(old) && problem.Kind != RepeatedKey: // the file may be a template
+	case wasBroken != nil && !IsBlank(old): // the file may be a template
 		return Warning{Notice: "the new text was not checked, because the old one does not parse either. It " + problem.String()}
 	}
 	return Warning{Text: "the new text " + problem.String(), Line: problem.Line}
 }
 
-// findProblem returns the first problem of a text, or nil. It allows each key as many repetitions
-// as it has in allowed.
-func findProblem(parse parser, text []byte, allowed []repetition) *Problem {
+// findProblem returns the first problem of a text, or nil.
+func findProblem(parse parser, text []byte) *Problem {
 	repeated, problem := parse(text)
+	return cmp.Or(problem, findRepetition(repeated, nil))
+}
+
+// findRepetition returns the first repeated key as a problem, or nil. It allows each key as many repetitions
+// as it has in allowed.
+func findRepetition(repeated, allowed []repetition) *Problem {
 	left := make(map[string]int)
 	for _, r := range allowed {
 		left[r.key]++
@@ -156,9 +157,11 @@ func findProblem(parse parser, text []byte, allowed []repetition) *Problem {
 			return &Problem{RepeatedKey, r.line, fmt.Sprintf("%.40q is also in line %d", r.key, r.first)}
 		}
 	}
-	return problem
+	return nil
 }
 
-func isBlank(text []byte) bool {
+// IsBlank reports whether a text has nothing but white space and a byte order mark. Such a text counts as empty,
+// since echo and editors add these to no text at all.
+func IsBlank(text []byte) bool {
 	return len(bytes.TrimSpace(bytes.TrimPrefix(text, []byte(byteOrderMark)))) == 0
 }

@@ -1,12 +1,23 @@
 package editcheck
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
 
+// aliasBomb returns a short YAML text whose aliases stand for 2^60 values.
+func aliasBomb() string {
+	var text strings.Builder
+	text.WriteString("a0: &a0 [x, x]\n")
+	for i := range 59 {
+		fmt.Fprintf(&text, "a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+	}
+	return text.String()
+}
+
 func TestCheck(t *testing.T) {
-	large := "a: " + strings.Repeat("x", MaxYAML)
+	large := "a: " + strings.Repeat("x", 1<<20)
 	for _, c := range []struct {
 		name, old, edited string
 		line              int
@@ -37,19 +48,17 @@ func TestCheck(t *testing.T) {
 		{"/a.json", `{"a": {{x}},} // b`, `{"a": 1,} // b`, 0, ""},
 		{"/a.json", "[1,]", "{ /**/ , }", 1, "text is not valid JSON"},
 		{"/a.json", "// a\n{}", "{}\n/* a", 2, "text is not valid JSON"},
-		{"/a", strings.Repeat("[", 2<<20), "{", 0, ""},
 		{"/a.json", "[1,]", "[,]", 1, "text is not valid JSON"},
 		{"/a.json", "[1,]", "[1,,]", 1, "text is not valid JSON"},
 		{"/a.json", "[1,]", `["a\`, 1, "text is not valid JSON"},
-		{"/a", "\uFEFF// a\n{}", "{", 1, "text is not valid JSON"},
-		{"/a.txt", "{}", "{", 1, "text is not valid JSON"},
+		{"/a.json", "\uFEFF// a\n{}", "{", 1, "text is not valid JSON"},
 		{"/a.json", "\uFEFF{}", "\uFEFF", 0, "empty"},
 		{"/a.json", "{}", "{\"a\": {},\n\"\\u0061\"\n: 1}", 2, `repeats a key: line 2: "a" is also in line 1`},
 		{"/a.json", "{}", `{"a": {"a": "a", "b": "}"}, "b": [{"a": 1}, {"a": 1e999}]}`, 0, ""},
 		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1, "//": 3}`, 0, ""},
 		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1, "//": 2, "a": 1, "a": 2}`, 1, `"a" is also`},
 		{"/a.json", `{"//": 1, "//": 2}`, `{"//": 1 "//": 2}`, 1, "text is not valid JSON"},
-		{"/a", ` {"a": 1}`, `{"a": 1,}`, 1, "JSON"}, // which YAML allows
+		{"/a.json", ` {"a": 1}`, `{"a": 1,}`, 1, "JSON"}, // which YAML allows
 		{"/a.yaml", `{"a": 1}`, "a: 1", 0, ""},
 		{"/a.yml", "a: 1", "a: 1\n b: 2\n", 2, "not valid YAML: line 2"},
 		{"/a.yaml", "a: 1", "a:\r\n\tb: 2\r\n", 2, "YAML"},
@@ -59,11 +68,13 @@ func TestCheck(t *testing.T) {
 		{"/a.yaml", "a: 1", "a: 1\nb: *none\n", 2, "YAML"},
 		{"/a.yaml", "a: 1", "a: &x {b: !Ref c}\nd: {<<: *x, b: b}\n1: a\n'1': a\n---\na: 1", 0, ""},
 		{"/a.yaml", "a: 1", strings.Repeat("[", 20_000), 1, "YAML"},
-		{"/a.yaml", large, large + "y", 0, "not checked: it is YAML"},
+		{"/a.yaml", large, large + "y", 0, ""},
+		{"/a.yaml", large, large + "\nb: [", 2, "text is not valid YAML"},
+		{"/a.yaml", "a: 1", aliasBomb(), 0, ""},
 		{"/new.yaml", "", "a: b: c", 1, "YAML"},
 		{"/template.yaml", "a: b: c", "a: b: d", 0, "not checked"},
 		{"/a.yaml", large, "a: b: c", 1, "text is not valid YAML"},
-		{"/a", strings.Repeat("- a\n", MaxYAML/3), large, 0, "not checked: it is YAML"},
+		{"/template.yaml", "a: b: c", "a: 1\na: 2", 0, "not checked"},
 		{"/a.yaml", "\uFEFFa: 1", "\uFEFFa: b: c", 1, "text is not valid YAML"},
 		{"/a.yaml", "a: 1", "%YAML 1.2\n---\na: 1", 0, ""},
 		{"/a.yaml", "%YAML 1.2\n---\na: 1", "%YAML 1.2\n---\na: b: c", 3, "text is not valid YAML"},
@@ -71,20 +82,13 @@ func TestCheck(t *testing.T) {
 		{"/a.yaml", "a: &a {}\nb: {<<: *a, <<: *a}", "a: b: c", 1, "text is not valid YAML"},
 		{"/a.yaml", "a: 1\na: 2", "a: 1\na: 3", 0, ""},
 		{"/a.yaml", "a: 1\na: 2", "a: 1\na: b: c", 2, "text is not valid YAML"},
-		{"/db.prod", "name: My app\nport: 80", "a: b: c", 1, "YAML"},
-		{"/a", "- texts:\n    a: Good day", "a: b: c", 1, "YAML"},
-		{"/a", "[a, b]", "[a, b", 1, "YAML"},
-		{"/a.properties", "a: 1\n", "a: 1\nb=2\n", 0, ""},
-		{"/a", "greeting=Note: hello\n", "greeting=Note: hello\nb=2\n", 0, ""},
-		{"/a", "[main]\n# port = 80\n", "[main]\nport = 80\n", 0, ""},
-		{"/a", "[2001:db8::1]", "[2001:db8::1]:5432", 0, ""},
-		{"/a", "{{ .host }}", "{{ .host }}:80", 0, ""},
-		{"/banner", "Notice: closed tonight", "Notice: closed tonight: 22:00", 0, ""},
-		{"/todo", "- call Bob\n", "- call Bob\nand Ann\n", 0, ""},
-		{"/a", "# hosts\n- a\n", "- a\nb: 1\n", 2, "YAML"},
-		{"/port", "80", "{", 0, ""},
-		{"/motd", "hello", "note: see: this", 0, ""},
-		{"/a.ini", "[db]\nhost=a\n", "[db]\nhost=b: c: [\n", 0, ""},
+		{"/a.yaml", "a: 1", "\uFEFF%YAML 1.2\n---\na: 1", 0, ""},
+
+		// Only the extension says that a file is JSON or YAML.
+		{"/hosts", `{"host":"a"}`, "{\"host\":\"a\"}\n{\"host\":\"b\"}", 0, ""},
+		{"/hosts.jsonl", `{"host":"a"}`, "{\"host\":\"a\"}\n{\"host\":\"b\"}", 0, ""},
+		{"/address", "[]", "[::1]:80", 0, ""},
+		{"/data", "a: 1", "a: b: c", 0, ""},
 		{"/binary", "\x00\xff", "\x01", 0, ""},
 		{"/motd", "hello", " \n", 0, "empty"},
 		{"/new", "", "\n", 0, ""},
@@ -113,7 +117,7 @@ func TestCheckFile(t *testing.T) {
 		{"/a.yaml", "", 0},
 		{"/a.YML", "a: b: c", InvalidYAML},
 		{"/a.yaml", "a: 1\na: 1", RepeatedKey},
-		{"/a.yaml", "a: " + strings.Repeat("x", MaxYAML) + ": c", InvalidYAML},
+		{"/a.yaml", "a: " + strings.Repeat("x", 1<<20) + ": c", InvalidYAML},
 		{"/a", "{", 0},
 	} {
 		if got := CheckFile(c.name, []byte(c.text)); (got == nil) != (c.want == 0) || got != nil && got.Kind != c.want {

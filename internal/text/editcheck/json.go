@@ -136,14 +136,11 @@ func standardize(text []byte) (standard []byte, commas []int) {
 	return standard, commas
 }
 
-// looksLikeJSON reports whether a text is an object or an array, in any dialect. Other values say
-// nothing about a file's format: any number is JSON.
-func looksLikeJSON(text []byte) bool {
-	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
-	if !json.Valid(text) {
-		if text, _ = standardize(text); !json.Valid(text) {
-			return false
-		}
+// StandardJSON returns a text without the extensions that a stored file may have: a byte order mark, comments and
+// trailing commas. Line numbers stay the same.
+func StandardJSON(text []byte) []byte {
+	if text = bytes.TrimPrefix(text, []byte(byteOrderMark)); !json.Valid(text) {
+		text, _ = standardize(text)
 	}
-	return bytes.IndexAny(bytes.TrimSpace(text), "{[") == 0
+	return text
 }

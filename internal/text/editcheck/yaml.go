@@ -5,21 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
+	"regexp"
 
 	"go.yaml.in/yaml/v4"
 )
 
-// MaxYAML is the size in bytes above which edited YAML gets a warning instead of a check. A node
-// runs the check for the web UI, and a syntax tree can take a hundred times the memory of its text.
-const MaxYAML = 512 << 10
+// YAMLEntries returns an upper bound for the entries of lists and mappings in a file that Check parses as YAML,
+// and 0 for other files. The parser needs memory for each entry. An entry needs one of the counted characters.
+func YAMLEntries(name string, text []byte) (entries int) {
+	if formatOfName(name) == yamlFormat {
+		for _, indicator := range []byte("-:?,[{") {
+			entries += bytes.Count(text, []byte{indicator})
+		}
+	}
+	return entries
+}
 
-// readYAML calls visit with each document of a text. It builds no values, so aliases are not
+// versionDirective matches the directive of YAML 1.2. The library reads that syntax, but refuses the directive.
+var versionDirective = regexp.MustCompile(`(?m)^(\x{FEFF}?%YAML[ \t]+1\.)2\b`)
+
+// ReadYAML calls visit with each document of a text. It builds no values, so aliases are not
 // expanded, and any tag is allowed.
-func readYAML(text []byte, visit func(document *yaml.Node)) error {
-	// The library reads the syntax of YAML 1.2, but refuses that directive.
-	text = bytes.ReplaceAll(text, []byte("%YAML 1.2"), []byte("%YAML 1.1"))
+func ReadYAML(text []byte, visit func(document *yaml.Node)) error {
+	if bytes.Contains(text, []byte("%YAML")) {
+		text = versionDirective.ReplaceAll(text, []byte("${1}1"))
+	}
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
 		err := documents.Decode(&document)
@@ -35,7 +45,7 @@ func readYAML(text []byte, visit func(document *yaml.Node)) error {
 
 // parseYAML returns the syntax error of a YAML text, or else its repeated keys.
 func parseYAML(text []byte) (repeated []repetition, _ *Problem) {
-	err := readYAML(text, func(document *yaml.Node) { repeated = appendRepeatedKeys(repeated, document) })
+	err := ReadYAML(text, func(document *yaml.Node) { repeated = appendRepeatedKeys(repeated, document) })
 	if err != nil {
 		return nil, describeYAMLError(text, err)
 	}
@@ -75,38 +85,4 @@ func appendRepeatedKeys(repeated []repetition, n *yaml.Node) []repetition {
 		repeated = appendRepeatedKeys(repeated, child)
 	}
 	return repeated
-}
-
-// looksLikeYAML reports whether a text is YAML with at least one setting. It is not enough that the text
-// parses, because "Note: closed today", the heading "[main]" and almost any other line are valid YAML.
-func looksLikeYAML(text []byte) (hasSetting bool) {
-	if len(text) > MaxYAML { // examine only the first lines
-		text = text[:bytes.LastIndexByte(text[:MaxYAML], '\n')+1]
-	}
-	err := readYAML(text, func(document *yaml.Node) {
-		hasSetting = hasSetting || slices.ContainsFunc(document.Content, containsSetting)
-	})
-	return err == nil && hasSetting
-}
-
-// containsSetting reports whether a node is a mapping or a list with an entry that is not prose.
-func containsSetting(n *yaml.Node) bool {
-	if n.Kind == yaml.SequenceNode {
-		isHeading := n.Style&yaml.FlowStyle != 0 && len(n.Content) == 1
-		return !isHeading && slices.ContainsFunc(n.Content, func(item *yaml.Node) bool {
-			return isWord(item) || containsSetting(item)
-		})
-	}
-	for entry := range slices.Chunk(n.Content, 2) {
-		key, value := entry[0], entry[1]
-		isPlain := value.Kind == yaml.ScalarNode && value.Style == 0
-		if isWord(key) && !strings.Contains(key.Value, "=") && (isWord(value) || !isPlain) {
-			return true
-		}
-	}
-	return false
-}
-
-func isWord(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.Value != "" && !strings.ContainsAny(n.Value, " \t\n")
 }

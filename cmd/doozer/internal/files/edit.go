@@ -35,25 +35,29 @@ compare-and-set, and prints the new revision. A missing file is created.
     25
 
 - Nothing is written if the text is unchanged, or the editor fails.
-- doozer asks first if the text is now empty, or is JSON or YAML with an error
-  or a repeated key. Without a terminal, such a text needs -f.
-- A file with a TTL needs -keep-ttl to stay temporary, or -persistent to last.
+- doozer asks first if the text is now empty, or breaks a .json, .yaml or .yml
+  file. Without a terminal, the checks of "doozer put" decide.
+- A file with a TTL needs -keep-ttl to stay temporary, and a file of another
+  program's session -keep-session. With -persistent, either file lasts.
 - After any error, your changes stay in a local file, which the message names.
 - If the value had no final newline, one that the editor adds is removed.
 - -t limits the read and the write, not the editor.
 - Exit status 1: you declined. 5: the file was written or deleted meanwhile.
-  64: the file has a TTL. 65: the text was refused.
+  64: the file has a TTL or a session. 65: the text was refused.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var e editing
 		flags.BoolVar(&e.keepsTTL, "keep-ttl", false, "keep the file's TTL, which starts again")
-		flags.BoolVar(&e.isPersistent, "persistent", false, persistentHelp)
+		e.addFlags(flags)
 		return e.editFile
 	},
 }
 
 // editing has the flags of edit.
-type editing struct{ keepsTTL, isPersistent bool }
+type editing struct {
+	lifetimeChoice
+	keepsTTL bool
+}
 
 func (e *editing) editFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	path := args[0]
@@ -61,12 +65,9 @@ func (e *editing) editFile(ctx context.Context, inv *subcmd.Invocation, args []s
 	if editor == "" && !cli.IsTerminal(inv.In) {
 		return subcmd.UsageError("edit needs a terminal, or EDITOR; to write standard input, use: doozer put <path> -")
 	}
-	if e.keepsTTL && e.isPersistent {
-		return subcmd.UsageError("-keep-ttl and -persistent do not go together")
-	}
 	old, rev, err := inv.Client.Get(ctx, path)
-	if err == nil && !e.keepsTTL && !e.isPersistent {
-		err = checkNoTTL(ctx, inv, path, "-keep-ttl")
+	if err == nil {
+		err = e.checkLasts(ctx, inv, path, "-keep-ttl", e.keepsTTL)
 	}
 	if err != nil {
 		return err
@@ -153,10 +154,14 @@ func confirmEdit(inv *subcmd.Invocation, path string, old, text []byte) error {
 	if found.Text == "" || inv.Force {
 		return nil
 	}
-	if !cli.IsTerminal(inv.In) || !cli.IsTerminal(inv.Errs) { // nobody could see or answer a prompt
+	canAsk := cli.IsTerminal(inv.In) && cli.IsTerminal(inv.Errs)
+	if !canAsk && !editcheck.IsBlank(old) {
 		return validate.Errorf("edit %s: nothing was written: %s (-f writes it anyway)", path, found.Text)
 	}
 	inv.Warn("%s: %s", path, found.Text)
+	if !canAsk { // as for put, a new file may be a template
+		return nil
+	}
 	return inv.Confirm(inv.Life, "Write it anyway?", "edit "+path+": nothing was written")
 }
 

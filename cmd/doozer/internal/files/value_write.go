@@ -1,13 +1,10 @@
 package files
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -17,32 +14,54 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/editcheck"
 )
 
-const persistentHelp = "remove the file's TTL, or detach it from its session"
+// lifetimeChoice has the flags by which a write says what becomes of the file's TTL or session.
+type lifetimeChoice struct {
+	isPersistent bool // -persistent
+	keepsSession bool // -keep-session
+}
 
-// checkNoTTL returns an error if a file has a TTL. A plain write keeps the TTL, so a value that is meant
-// to last would be deleted. keepFlag is the flag that keeps the file temporary.
-func checkNoTTL(ctx context.Context, inv *subcmd.Invocation, path, keepFlag string) error {
-	if ctl.Contains(path) { // a repair of /ctl must not depend on a read
+func (c *lifetimeChoice) addFlags(flags *flag.FlagSet) {
+	flags.BoolVar(&c.isPersistent, "persistent", false, "remove the file's TTL, or detach it from its session")
+	flags.BoolVar(&c.keepsSession, "keep-session", false, "write a file of another program's session, whose end deletes it")
+}
+
+// checkLasts returns an error if a TTL or a session would delete the new value of a file, and no flag has asked
+// for that. A command may write the files of the session that it runs in. ttlFlag is the flag that keeps a TTL,
+// and keepsTTL says whether it was given.
+func (c *lifetimeChoice) checkLasts(ctx context.Context, inv *subcmd.Invocation, path, ttlFlag string, keepsTTL bool) error {
+	switch {
+	case c.isPersistent && keepsTTL:
+		return cli.Usagef("%s and -persistent do not go together", ttlFlag)
+	case c.isPersistent && c.keepsSession:
+		return subcmd.UsageError("-keep-session and -persistent do not go together")
+	case c.isPersistent, ctl.Contains(path): // a repair of /ctl must not depend on a read
 		return nil
 	}
-	_, ttl, err := inv.Client.TimeLeft(ctx, path)
-	if err != nil && !subcmd.HasNoValue(err) {
+	link, err := inv.StoredValue(ctx, ctl.Links+path)
+	expiry := editcheck.Expiry(path, link)
+	if err != nil || expiry == "" {
 		return err
 	}
-	if ttl > 0 {
-		return cli.Usagef("nothing was written: %s has a TTL of %v, which would delete the new value: "+
-			"%s keeps the file temporary, and -persistent makes it last", path, ttl, keepFlag)
+
+	keepFlag, isMeant := ttlFlag, keepsTTL
+	if session := ctl.SessionOfLink(string(link)); session != "" {
+		keepFlag, isMeant = "-keep-session", c.keepsSession || session == os.Getenv("DOOZER_SESSION")
 	}
-	return nil
+	if isMeant {
+		return nil
+	}
+	return cli.Usagef("nothing was written: %s %s: %s keeps the file temporary, and -persistent makes it last",
+		path, expiry, keepFlag)
 }
 
 // valueWrite has the flags of put, set and add.
 type valueWrite struct {
-	ttl          time.Duration // -ttl, or 0 if it was not given
-	isPersistent bool          // -persistent
-	texts        subcmd.TextCheck
+	lifetimeChoice
+	ttl   time.Duration // -ttl, or 0 if it was not given
+	texts subcmd.TextCheck
 }
 
 func newValueWrite(flags *flag.FlagSet) *valueWrite {
@@ -51,10 +70,10 @@ func newValueWrite(flags *flag.FlagSet) *valueWrite {
 	return w
 }
 
-// addLifetimeFlags adds -ttl and -persistent.
+// addLifetimeFlags adds -ttl, -persistent and -keep-session.
 func (w *valueWrite) addLifetimeFlags(flags *flag.FlagSet) {
 	flags.Var(subcmd.LimitFlag(&w.ttl), "ttl", "the TTL: delete the file after this `time` without a write, as in 90 or 10m")
-	flags.BoolVar(&w.isPersistent, "persistent", false, persistentHelp)
+	w.addFlags(flags)
 }
 
 func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -66,9 +85,6 @@ func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []str
 	}
 	if args[1] == "-" && !endsWithPlainDash(inv.Line) {
 		return w.setFromStdin(ctx, inv, args[0], client.Clobber)
-	}
-	if !w.refusesBlank() && !inv.Force {
-		inv.WarnOfNoValue(args[1])
 	}
 	return w.checkAndWrite(ctx, inv, args[0], client.Clobber, []byte(args[1]))
 }
@@ -85,50 +101,25 @@ func (w *valueWrite) setFromStdin(ctx context.Context, inv *subcmd.Invocation, p
 	if err != nil {
 		return err
 	}
-	if isBlank(body) && rev != client.Missing && !inv.Force && !w.refusesBlank() && !isDevice(inv.In) {
-		stored, _, err := inv.Client.Get(ctx, path)
-		if err != nil && !subcmd.HasNoValue(err) {
-			return err
-		}
-		if !isBlank(stored) {
-			return validate.Errorf("nothing was written: standard input is empty, and %s has a value: "+
-				"has the command before failed? (-f empties the file)", path)
-		}
-	}
 	return w.checkAndWrite(ctx, inv, path, rev, body)
-}
-
-// isDevice reports whether input is the null device or a terminal, so that it is not the output of a
-// command that may have failed.
-func isDevice(in io.Reader) bool {
-	f, ok := in.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&fs.ModeCharDevice != 0
 }
 
 // checkAndWrite validates a value, and then writes it.
 func (w *valueWrite) checkAndWrite(
 	ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte,
 ) error {
-	if w.ttl > 0 && w.isPersistent {
+	switch {
+	case w.ttl > 0 && w.isPersistent:
 		return subcmd.UsageError("-ttl and -persistent do not go together")
+	case w.ttl > 0 && w.keepsSession:
+		return subcmd.UsageError("-ttl and -keep-session do not go together")
 	}
-	if w.refusesBlank() && isBlank(value) { // a separate check, since a blank value is valid YAML
-		return validate.Error("nothing was written: the value is empty")
-	}
-	// A blank value that has come this far is meant.
-	if rev != client.Missing && !inv.Force && !isBlank(value) {
-		w.texts.ForceFlag = "-f"
-	}
-	err := w.texts.Check(ctx, inv, subcmd.Text{Path: path, Value: value})
+	err := w.checkValue(ctx, inv, path, value, rev != client.Missing && !inv.Force)
 	if errors.As(err, new(validate.Error)) {
 		return fmt.Errorf("nothing was written: %w", err)
 	}
-	if err == nil && rev != client.Missing && w.ttl == 0 && !w.isPersistent {
-		err = checkNoTTL(ctx, inv, path, "-ttl")
+	if err == nil && rev != client.Missing && w.ttl == 0 { // -ttl replaces a TTL or a session
+		err = w.checkLasts(ctx, inv, path, "-ttl", false)
 	}
 	if err != nil {
 		return err
@@ -136,9 +127,27 @@ func (w *valueWrite) checkAndWrite(
 	return w.write(ctx, inv, path, rev, value)
 }
 
-func (w *valueWrite) refusesBlank() bool { return w.texts.Strict || w.texts.StrictAll }
-
-func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
+// checkValue returns a validate.Error for an empty or broken value that the flags refuse. If guardsStored is
+// true, it also does if that value would replace a good one.
+func (w *valueWrite) checkValue(
+	ctx context.Context, inv *subcmd.Invocation, path string, value []byte, guardsStored bool,
+) error {
+	switch {
+	case !editcheck.IsBlank(value):
+	case w.texts.Strict || w.texts.StrictAll:
+		return validate.Error("the value is empty")
+	case guardsStored:
+		if stored, err := inv.StoredValue(ctx, path); err != nil {
+			return err
+		} else if !editcheck.IsBlank(stored) {
+			return validate.Errorf("%s has a value, and the new one is empty (-f empties the file)", path)
+		}
+	}
+	if guardsStored {
+		w.texts.ForceFlag = "-f"
+	}
+	return w.texts.Check(ctx, inv, subcmd.Text{Path: path, Value: value})
+}
 
 // write writes a file without any check of the value, and prints the new revision.
 func (w *valueWrite) write(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte) (err error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-const replaceHelp = "let empty input, or broken JSON or YAML, replace the value"
+const replaceHelp = "let an empty or broken text replace the value"
 
 // PutVerb is "doozer put".
 var PutVerb = subcmd.Verb{
@@ -34,14 +34,17 @@ standard input. For compare-and-set, use "doozer set".
 - A quota that has the value already keeps its revision.
 - A file with a TTL needs -ttl to stay temporary, or -persistent to last.
   "doozer touch" starts its TTL again.
+- A file of a session needs -keep-session to end with it, or -persistent to
+  last. A command needs neither for the session in its DOOZER_SESSION.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".
-- Without -f, empty input replaces no value, since the command before may have
-  failed. To empty a file, use the value '', or </dev/null.
-- Without -f, broken JSON or YAML does not replace a text that parses. A new
-  .json, .yaml or .yml file gets a warning.
-- -strict and -strict-all refuse each empty value, and check new files too.
-  Without them, YAML above 32 KiB is not checked.
-- Exit status 65: the value was refused. 64: the file has a TTL.
+- Only -f empties a file that has a value, since a failed command or an unset
+  variable also yields nothing. White space alone counts as empty.
+- Without -f, a .json, .yaml or .yml file that parses is not replaced by a text
+  that does not, or that repeats a key. Files with other names are not parsed.
+  JSON may have comments, trailing commas or a BOM if the stored value has them.
+- A broken text in a new file gets a warning. -strict-all refuses it, and each
+  empty value.
+- Exit status 65: the value was refused. 64: the file has a TTL or a session.
 `,
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		w := newValueWrite(fs)

@@ -110,24 +110,23 @@ func (d *decoder) decodeFields(path string, v reflect.Value) {
 func (d *decoder) decodeFieldsWith(path string, v reflect.Value, spare []string) {
 	for field := range v.Type().Fields() {
 		name, required, ok := fieldName(field)
-		if ok && name == "" {
+		if !ok {
+			continue
+		}
+		if name == "" {
 			d.decodeFieldsWith(path, v.FieldByIndex(field.Index), spare)
 			continue
 		}
 
-		others := otherNamesFor(field, spare)
-		switch {
-		case len(others) == 0, ok && d.exists(path+"/"+name):
-		case !ok:
-			d.addError(path+"/"+others[0], 0,
-				fmt.Errorf(`the field %s is not exported: export it, or give it the tag doozer:"-"`, field.Name))
+		switch others := otherNamesFor(field, spare); {
+		case len(others) == 0, d.exists(path + "/" + name):
 		case len(others) > 1:
 			d.addError(path+"/"+others[0], 0, fmt.Errorf("%s is also a name for the field %s", others[1], field.Name))
 			continue
 		default:
 			name = others[0]
 		}
-		if ok && !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)) && required {
+		if !d.decodeNode(path+"/"+name, v.FieldByIndex(field.Index)) && required {
 			d.addError(path+"/"+name, 0, errMissing)
 		}
 	}
@@ -142,7 +141,7 @@ func (d *decoder) exists(path string) bool {
 // otherNamesFor returns those of the names that are meant for a field without a name in its tag doozer: the
 // name in its tag json, and spellings such as max_conns and max-conns for MaxConns.
 func otherNamesFor(field reflect.StructField, names []string) (meant []string) {
-	if tag, _, _ := strings.Cut(field.Tag.Get("doozer"), ","); tag != "" || field.Name == "_" {
+	if tag, _, _ := strings.Cut(field.Tag.Get("doozer"), ","); tag != "" {
 		return nil
 	}
 	jsonName, _, _ := strings.Cut(field.Tag.Get("json"), ",")

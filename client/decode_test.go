@@ -38,6 +38,18 @@ func TestLoadEmbeddedUnexported(t *testing.T) {
 	assert.Equal(t, "eu", got.Region)
 }
 
+// Any writer can choose a name that happens to be that of a private field.
+func TestLoadIgnoresUnexportedField(t *testing.T) {
+	type server struct {
+		Port int
+		db   func()
+		pool int
+	}
+	got := server{db: func() {}, pool: 1}
+	assert.Equal(t, nil, decode(viewOf("/app/db/host", "a", "/app/pool", "3", "/app/port", "80"), "/app", &got))
+	assert.T(t, got.Port == 80 && got.pool == 1 && got.db != nil, got)
+}
+
 // A type that files cannot be decoded into is an error at once, not a panic when there is such a
 // file.
 func TestLoadInterfaceIsRefused(t *testing.T) {

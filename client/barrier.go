@@ -30,6 +30,9 @@ func (b *Barrier) Hold(ctx context.Context, s *Session) (release func(context.Co
 
 // Wait waits until no session holds the barrier. The error is [ErrNotDir] if its path is a file.
 func (b *Barrier) Wait(ctx context.Context) error {
+	if hasWildcard(b.path) {
+		return fmt.Errorf("barrier %s: %w", b.path, errGlobForDir)
+	}
 	view, err := b.client.awaitFiles(ctx, b.path+"/*", isTooLate, func(v *View) bool { return v.Len() == 0 })
 	if err == nil {
 		err = b.client.checkEmptyDir(ctx, b.path, view)

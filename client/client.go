@@ -65,7 +65,8 @@ func (cfg Config) start(
 	s.conns, err = connect(ctx, conn.Config{
 		Addrs: u.Addrs, AddrsAreFromFile: cfg.ClientFile != nil && uri == cfg.ClientFile.First.Addr(), NameService: ns,
 		Secret: cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
-		Keepalive: cfg.Keepalive, MaxBackoff: cfg.MaxBackoff, GiveUp: cfg.GiveUp,
+		SecretFile: cfg.SecretFile,
+		Keepalive:  cfg.Keepalive, MaxBackoff: cfg.MaxBackoff, GiveUp: cfg.GiveUp,
 		Pinned: cfg.Pinned, Patient: cfg.Patient, OneCluster: cfg.OneCluster, Journal: cfg.Journal,
 		Admit: cfg.Admit, DialContext: cfg.DialContext,
 		Log: cfg.Log, Warn: cfg.mistakes.warn, SecretRefused: s.copies.noteRefusedLogin,

@@ -54,8 +54,8 @@ type Config struct {
 	// A call asks a second node after 0.15 s at the earliest. A Keepalive above 1 s extends that
 	// time in proportion.
 	//
-	// Default: 1 s, but for a Pinned client no check. Negative: no check, and a slow call asks no
-	// second node.
+	// Default: 1 s, but for a Pinned client no check. Minimum: 1 ms. Negative: no check, and a slow call
+	// asks no second node.
 	Keepalive time.Duration
 
 	// MaxBackoff is the longest pause between two rounds of attempts to reach a node. The first round
@@ -63,7 +63,7 @@ type Config struct {
 	//
 	// If the lost node had many clients, a client that only watches pauses before the first round, also
 	// for at most MaxBackoff. The rounds of such a node's clients can be up to 3.5 s further apart.
-	// Default: 2 s.
+	// Default: 2 s. Minimum: 1 ms.
 	MaxBackoff time.Duration
 
 	// GiveUp limits how long calls and watches wait while no node can be reached. They then return
@@ -154,6 +154,11 @@ type Config struct {
 	// has replaced. If the file is gone or invalid, its last good content stays.
 	ClientFile *clientfile.Source
 
+	// SecretFile is set by WithEnv and DialEnv if the secret comes from a file, as with DOOZER_USER_FILE.
+	// The client reads that file again for each connection and after a refusal, unless the program has
+	// replaced the secret. If the file is gone or invalid, the last accepted secret stays.
+	SecretFile *secretenv.Source
+
 	// DialContext makes connections. It must return when its context ends. The time that it takes
 	// counts as the distance of the node, unless the kernel knows the round trip: on Linux, for a
 	// *net.TCPConn to the given port. It gets host names, and looks them up itself.
@@ -186,8 +191,7 @@ func (cfg Config) resolve(uri string) (Config, *URI, error) {
 	}
 
 	cfg = cfg.Revealed().withDefaults()
-	err = cmp.Or(checkUnit("Config.Keepalive", cfg.Keepalive), checkUnit("Config.MaxBackoff", cfg.MaxBackoff),
-		checkLimitUnit("Config.GiveUp", cfg.GiveUp))
+	err = cmp.Or(checkPeriod("Config.Keepalive", cfg.Keepalive), checkPeriod("Config.MaxBackoff", cfg.MaxBackoff))
 	if err != nil {
 		return cfg, nil, err
 	}
@@ -233,8 +237,9 @@ func ProcessLabel(program string) string {
 // DOOZER_ROSECRET, OldSecret from the variable of the same secret with _OLD, and TLS from
 // DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. A secret can also be in a file, which is named by
 // its variable with _FILE added, as in DOOZER_USER_FILE. If that file cannot be read, or all users
-// of the machine can read it, Dial returns the error. Only WithEnv, FromEnv, OpenEnv and DialEnv
-// use the environment. The secrets stay out of the exported fields: see [Config.Revealed].
+// of the machine can read it, Dial returns the error. The file can be replaced while the client runs: see
+// Config.SecretFile. Only WithEnv, FromEnv, OpenEnv and DialEnv use the environment. The secrets stay
+// out of the exported fields: see [Config.Revealed].
 //
 // Blanks, newlines and quotes around a value are ignored, because some programs that set variables
 // keep them.
@@ -246,7 +251,7 @@ func (cfg Config) withEnv(getenv func(key string) string) Config {
 	if cfg.Secret == "" {
 		var before string
 		cfg.Secret, before, cfg.noSecret = secretenv.Presented(getenv)
-		cfg.OldSecret = cmp.Or(cfg.OldSecret, before)
+		cfg.OldSecret, cfg.SecretFile = cmp.Or(cfg.OldSecret, before), secretenv.SourceOf(getenv, cfg.Secret)
 	}
 	value := func(key string) string { return textfile.Value(getenv(key)) }
 	cfg.Boot = cmp.Or(cfg.Boot, value("DOOZER_BOOT_URI"))

@@ -142,7 +142,7 @@
 //
 // A [Mirror] reads all files, then watches them, and starts again when it has to. It always shows a
 // complete state of the store. Readers can miss states in between, but never the last one. Use it
-// if only the current state matters. Discover, Follow and Observe use mirrors.
+// if only the current state matters. Discover, Follow, Services and Observe heal as a mirror does.
 // [Client.WithCopy] keeps a copy in a file, so that a program can start while the cluster is
 // down.
 //
@@ -174,7 +174,9 @@
 // URI keeps the secret, also as a part of a logged struct.
 //
 // A client file has the addresses, the CA and a secret. It can be replaced while the program runs,
-// and a denied request is then repeated with the new secret: see Config.ClientFile.
+// and a denied request is then repeated with the new secret: see Config.ClientFile. The same holds for
+// the file of a variable such as DOOZER_USER_FILE. If the user is removed and created again, the client
+// logs in again. After a refused login it waits a second, in which denied requests fail at once.
 //
 // Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the
 // client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv]

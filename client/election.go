@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/client/internal/conn"
 	"github.com/ha/doozer/client/internal/retry"
+	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/proto"
 )
@@ -62,13 +63,16 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	return l, nil
 }
 
-// checkPath returns an error if an election has no leader because its path is wrong.
+// checkPath returns an error if the election's path is a glob, or has no leader because it is a file.
 func (e *Election) checkPath(ctx context.Context, l Leader) error {
 	c := e.client
+	if hasWildcard(e.path) {
+		return errGlobForDir
+	}
 	if l.Token != 0 {
 		return nil
 	}
-	if _, rev, err := c.Stat(ctx, e.path, Local()); !hasWildcard(e.path) && (err != nil || rev == Missing) {
+	if _, rev, err := c.Stat(ctx, e.path, Local()); err != nil || rev == Missing {
 		return nil // an election without candidates has no directory
 	}
 	if view, err := c.readFiles(ctx, placeIn(e.path, 0)); err == nil {
@@ -78,8 +82,8 @@ func (e *Election) checkPath(ctx context.Context, l Leader) error {
 }
 
 // Observe returns the current leader, and then each new one, as an iterator. It returns a Leader
-// with Token 0 while there is none. A slow loop gets only the latest one. The iterator ends with an
-// error.
+// with Token 0 while there is none. A slow loop gets only the latest one. The iterator heals and
+// ends as that of [Follow] does.
 func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		last := Leader{Token: -1}
@@ -92,12 +96,36 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
 				return
 			}
 			last = now
-			if err = e.awaitOther(ctx, head); err == nil {
-				now, head, err = e.readLeader(ctx, isTransient)
-			}
+			now, head, err = e.readNextLeader(ctx, head)
 		}
 		yield(Leader{}, e.wrapError(err))
 	}
+}
+
+// readNextLeader is readLeader once the first file of the queue is no longer old. It retries as a mirror
+// does, and warns of the first failure.
+func (e *Election) readNextLeader(ctx context.Context, old Leader) (leader, head Leader, err error) {
+	c := e.client
+	for round := 0; retry.Sleep(ctx, retry.Backoff(round, c.cfg.MaxBackoff)); round++ {
+		if round > 0 { // the revision of old may have left the history, or belong to another cluster
+			if leader, head, err = e.readLeader(ctx, isTransient); err == nil && head.Token != old.Token {
+				return leader, head, nil
+			}
+		}
+		if err == nil {
+			err = e.awaitOther(ctx, old)
+		}
+		if err == nil {
+			leader, head, err = e.readLeader(ctx, isTransient)
+		}
+		if err == nil || ctx.Err() != nil || c.isOver(err) || hasGivenUp(err) {
+			return leader, head, err
+		}
+		if round == 0 {
+			c.cfg.mistakes.warn(clientlog.MirrorWaits, "glob", e.path+"/*", "err", err)
+		}
+	}
+	return leader, head, ctx.Err()
 }
 
 // readLeader returns the leader, and the first file of the queue. Both are the same, unless that file

@@ -32,7 +32,7 @@ type Loaded[T any] struct {
 // A field is read from the file or directory with its name in lower case, or with the name in its
 // tag ("-" skips the field). A field without a name in that tag also accepts the name in its tag json, and
 // any spelling that differs in case, "_" and "-": MaxConns reads maxconns, or else max_conns or max-conns.
-// Two such other names are an error, and so is a file for an unexported field.
+// Two such other names are an error. Unexported fields are ignored, as in encoding/json.
 //
 // If there is no file, the field keeps its value from def, or is an error if its tag says required. Files
 // without a field are ignored. The fields of an embedded struct without a tag belong to the outer struct.
@@ -75,9 +75,12 @@ func Load[T any](ctx context.Context, c *Client, dir string, def T) (Loaded[T], 
 // only the result. To validate the values too, or to start during an outage, use [Decode].
 //
 // Bad content does not end the iterator. The loop gets the last good value (or def with revision 0)
-// and an error that contains a *[DecodeError]. After any other error the iterator ends. Follow looks
-// for a file at dir itself only when it is about to return an empty directory, as at its start: it does
-// not watch that path.
+// and an error that contains a *[DecodeError]. Follow looks for a file at dir itself only when it is
+// about to return an empty directory, as at its start: it does not watch that path.
+//
+// After its first result, Follow heals as a [Mirror] does: the loop waits while the nodes refuse the login
+// or the directory. The iterator ends with an error if its start fails, if ctx or the client ends, or
+// after Config.GiveUp without a node.
 //
 //	for cfg, err := range client.Follow(ctx, c, "/app", Config{}) {
 //		if _, bad := errors.AsType[*client.DecodeError](err); bad {
@@ -98,10 +101,15 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 			return
 		}
 
-		for view, err := range c.views(ctx, glob, isTooLate) {
+		isFirst := true
+		for view, err := range c.healingViews(ctx, glob) {
 			if err == nil {
-				view, err = c.withFileAt(ctx, view, dir)
+				// After the start, a failed look for the file must not end the iterator.
+				if withFile, failure := c.withFileAt(ctx, view, dir); failure == nil || isFirst {
+					view, err = withFile, failure
+				}
 			}
+			isFirst = false
 			if err != nil {
 				yield(good, fmt.Errorf("load %s: %w", dir, err))
 				return

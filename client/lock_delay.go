@@ -35,9 +35,6 @@ func (d lockDelay) addTo(lease time.Duration) time.Duration {
 // Call it once, after the session has got its lock and before the work begins. Then a session that
 // dies while it waits delays no other one. After an error, the delay may apply or not.
 func (s *Session) DelayExpiry(ctx context.Context, delay time.Duration) error {
-	if err := checkUnit("the delay of DelayExpiry", delay); err != nil {
-		return err
-	}
 	ctx, cancel := s.joinContext(ctx)
 	defer cancel()
 	again := func(err error) bool { return conn.IsUnknown(err) || isTransient(err) }

@@ -31,10 +31,9 @@ type Mirror struct {
 
 	hasInstances    bool // each file has the fields of an instance, for a Discovery
 	heals           bool // the mirror belongs to the program, and retries every error
+	givesUp         bool // although the mirror heals, it ends after Config.GiveUp without a node
 	ownsClient      bool // Close also closes the client
 	isProblemLogged bool // noteProblem has warned, and the mirror has not been current since
-
-	listsService atomic.Bool // the mirror serves Client.Services: see readWholeView
 
 	// These fields serve the warnings in mistakes.go.
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
@@ -189,7 +188,7 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 		}
 		w, err := m.acceptedWatchAfter(ctx, view)
 		if err == nil {
-			if view.Len() == 0 && m.check == nil { // Discover and Decode have an error for this
+			if view.Len() == 0 && m.check == nil && !m.givesUp { // the other callers have an error for this
 				m.client.checkGlob(ctx, m.glob)
 			}
 			return view, w, nil
@@ -502,6 +501,22 @@ func (c *Client) views(ctx context.Context, glob string, again func(error) bool)
 	return func(yield func(*View, error) bool) {
 		m, err := c.newMirror(ctx, glob, again)
 		if err != nil {
+			yield(nil, err)
+			return
+		}
+		defer m.Close()
+		m.Views(ctx)(yield)
+	}
+}
+
+// healingViews is like views, but its mirror heals. glob must have a wildcard. An iterator has no method
+// Problem, so it still ends after Config.GiveUp.
+func (c *Client) healingViews(ctx context.Context, glob string) iter.Seq2[*View, error] {
+	return func(yield func(*View, error) bool) {
+		m, life := c.emptyMirror(ctx, glob)
+		defer m.stop()
+		m.heals, m.givesUp, m.mistakes = true, true, c.cfg.mistakes
+		if err := m.start(life, m.readAndWatch); err != nil {
 			yield(nil, err)
 			return
 		}

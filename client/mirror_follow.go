@@ -33,8 +33,18 @@ func (m *Mirror) follow(ctx context.Context, w *Watch) error {
 // isFinal reports whether err ends the mirror. A program's mirror ends only by Close, or with its client.
 // A mirror of the package itself leaves the retries to its owner.
 func (m *Mirror) isFinal(ctx context.Context, err error) bool {
-	isClientOver := errors.Is(err, ErrClosed) || m.client.cfg.Pinned && errors.Is(err, ErrLost)
-	return ctx.Err() != nil || isClientOver || !m.heals && !isTooLate(err)
+	return ctx.Err() != nil || m.client.isOver(err) || m.givesUp && hasGivenUp(err) || !m.heals && !isTooLate(err)
+}
+
+// isOver reports whether err means that the client will never have a connection again.
+func (c *Client) isOver(err error) bool {
+	return errors.Is(err, ErrClosed) || c.cfg.Pinned && errors.Is(err, ErrLost)
+}
+
+// hasGivenUp reports whether err means that no node was reached within Config.GiveUp. A refused handshake
+// also matches ErrUnreachable, but at once.
+func hasGivenUp(err error) bool {
+	return errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrPermission)
 }
 
 // catchUp makes the mirror current again after its watch has failed with err. It returns the next watch,

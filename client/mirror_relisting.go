@@ -20,7 +20,7 @@ func (relistingError) Unwrap() error { return ErrTooLate }
 // most until the cluster grants locks. A mirror that has no view yet compares with its saved copy.
 func (m *Mirror) readWholeView(ctx context.Context, round int, again func(error) bool) (*View, error) {
 	view, err := m.readView(ctx, round, again)
-	if err != nil || !m.heals && !m.listsService.Load() {
+	if err != nil || !m.heals {
 		return view, err
 	}
 	shown := m.View()

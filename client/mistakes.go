@@ -86,21 +86,16 @@ func (l *mistakeLog) shouldCheck(ctx context.Context, kind, argument string) boo
 	return l.logger().Enabled(ctx, slog.LevelWarn) && l.checked.isFirst(kind+argument)
 }
 
-// checkUnit returns an error for a duration that was probably written without its unit, such as 5 for 5 s.
-func checkUnit(name string, d time.Duration) error {
-	if d > 0 && d < time.Millisecond {
-		return fmt.Errorf("%s is %v, which is below a millisecond: it probably lacks its unit, such as time.Second", name, d)
+// minPeriod is the shortest period at which a client repeats a request or a check. It limits the load that one
+// client causes.
+const minPeriod = time.Millisecond
+
+// checkPeriod returns an error for a period below minPeriod. Zero and negative values select a default.
+func checkPeriod(name string, d time.Duration) error {
+	if d > 0 && d < minPeriod {
+		return fmt.Errorf("%s is %v, and the minimum is %v", name, d, minPeriod)
 	}
 	return nil
-}
-
-// checkLimitUnit is checkUnit for a time limit whose zero selects a default. time.Nanosecond is the
-// usual way to turn such a wait off.
-func checkLimitUnit(name string, d time.Duration) error {
-	if d == time.Nanosecond {
-		return nil
-	}
-	return checkUnit(name, d)
 }
 
 // checkGlob warns if a glob selects the files below a file, and so can match none. opts are those of the
@@ -115,15 +110,17 @@ func (c *Client) checkGlob(ctx context.Context, glob string, opts ...ReadOption)
 	}
 }
 
+var errGlobForDir = fmt.Errorf("%w: it is a glob: name the directory", ErrBadPath)
+
 // checkEmptyDir returns an error if dir cannot be the path of a service, an election or a barrier. The
 // caller has found no file directly in dir at the revision of view, and would take that for an empty list.
 // For a directory with only subdirectories that is right, so it only causes a warning.
 func (c *Client) checkEmptyDir(ctx context.Context, dir string, view *View) error {
+	if hasWildcard(dir) {
+		return errGlobForDir
+	}
 	if view.Len() > 0 || view.rev == 0 {
 		return nil
-	}
-	if hasWildcard(dir) {
-		return fmt.Errorf("%w: it is a glob: name the directory", ErrBadPath)
 	}
 	switch entries, rev, err := c.Stat(ctx, dir, view.readOption()); {
 	case err != nil:

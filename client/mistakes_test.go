@@ -93,6 +93,12 @@ var slips = map[string]slip{
 	"Services of a glob": {"it is a glob", func(ctx context.Context, c *Client) error {
 		return firstStep(c.Services(ctx, "/services/web/*"))
 	}},
+	"Services of a glob with instances": {"it is a glob", func(ctx context.Context, c *Client) error {
+		return firstStep(c.Services(ctx, "/services/*"))
+	}},
+	"Barrier at a glob with files": {"it is a glob", func(ctx context.Context, c *Client) error {
+		return c.Barrier("/services/*").Wait(ctx)
+	}},
 	"Discover of the parent directory": {"only subdirectories", func(ctx context.Context, c *Client) error {
 		return errorOf(c.Discover(ctx, "/services"))
 	}},
@@ -137,12 +143,8 @@ var slips = map[string]slip{
 	"RegisterInBackground a relative path": {`must begin with "/"`, func(_ context.Context, c *Client) error {
 		return errorOf(c.RegisterInBackground("services/web", "a", []byte("a"), HealthCheck{}))
 	}},
-	"Drain without a unit": {"the wait of Drain", func(ctx context.Context, c *Client) error {
-		r, err := c.Register(ctx, "/services/new", "a", []byte("10.0.0.1:80"))
-		return errors.Join(err, r.Drain(ctx, 5))
-	}},
-	"health check without a unit": {"HealthCheck.Timeout", func(ctx context.Context, c *Client) error {
-		check := HealthCheck{Run: func(context.Context) error { return nil }, Timeout: 3}
+	"health check without a unit": {"HealthCheck.Interval is 3ns", func(ctx context.Context, c *Client) error {
+		check := HealthCheck{Run: func(context.Context) error { return nil }, Interval: 3}
 		return errorOf(c.RegisterChecked(ctx, "/services/new", "a", []byte("10.0.0.1:80"), check))
 	}},
 	"Config without a unit": {"Config.MaxBackoff is 5ns", func(_ context.Context, c *Client) error {
@@ -162,7 +164,6 @@ var slips = map[string]slip{
 		return c.Close()
 	}},
 
-	"Load into an unexported field": loadSlip[struct{ pool int }]("pool is not exported"),
 	"Decode of a file": {"a file is here", func(ctx context.Context, c *Client) error {
 		return errorOf(NewCheckedMirror(ctx, c, "/file/**", Decode(struct{ Pool int }{}, nil)))
 	}},
@@ -267,7 +268,13 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 		require.Value(s.Lock(ctx, "/locks/a"))(t)
 		r := require.Value(c.Register(ctx, "/services/web", "a", []byte("10.0.0.1:80")))(t)
 		m.Get("/flags/missing")
-		assert.Equal(t, nil, checkLimitUnit("GiveUp", time.Nanosecond))
+		_, _, err := Config{Keepalive: minPeriod, MaxBackoff: minPeriod, GiveUp: time.Microsecond}.resolve(c.Addr())
+		assert.Equal(t, nil, errors.Join(err, s.DelayExpiry(ctx, time.Microsecond), c.Barrier("/none").Wait(ctx)))
+		assert.Equal(t, nil, errors.Join(firstStep(c.Services(ctx, "web")), firstStep(c.Election("/none").Observe(ctx))))
+		require.Value(c.Register(ctx, "/elsewhere", "eu/a", nil))(t).Close(ctx)
+		require.Value(Load(ctx, c, "/flags", struct {
+			Pay bool `doozer:",required"`
+		}{}))(t)
 		closed.Close()
 		closed.Get("/missing")
 
@@ -277,7 +284,7 @@ func TestCorrectProgramIsQuiet(t *testing.T) {
 
 		signal(errors.New("terminated signal received"))
 		m.Get("/flags/pay")
-		assert.Equal(t, nil, errors.Join(m.Err(), m.Err(), r.Drain(ctx, time.Second), s.Close(ctx), c.Close()))
+		assert.Equal(t, nil, errors.Join(m.Err(), m.Err(), r.Drain(ctx, time.Microsecond), s.Close(ctx), c.Close()))
 	})
 	assert.Equal(t, "", takeLog())
 }

@@ -92,9 +92,6 @@ func (cfg Config) startSavedMirror(
 
 // startWithCopy starts a mirror that has a saved copy. It returns when the mirror has a view.
 func (m *Mirror) startWithCopy(ctx context.Context, saved SavedCopy) error {
-	if err := checkLimitUnit("SavedCopy.Wait", saved.Wait); err != nil {
-		return err
-	}
 	conns := m.client.conns
 	source := savedcopy.Source{Addresses: m.client.copies.addrs, Glob: m.glob, User: conns.UserHash()}
 	file, err := savedcopy.Open(saved.File, source)

@@ -25,7 +25,7 @@ type HealthCheck struct {
 	// Timeout. [CheckHTTP] and [CheckTCP] return such functions.
 	Run func(ctx context.Context) error
 
-	Interval time.Duration // from the end of a check to the next one; until the first success it is shorter
+	Interval time.Duration // from the end of a check to the next one, at least 1 ms; shorter until the first success
 	Timeout  time.Duration // a check that takes longer counts as failed
 	Failures int           // how many checks must fail in a row before a healthy service is unhealthy
 

@@ -105,8 +105,7 @@ func (c *Client) register(
 func (c *Client) newRegistration(service, id string, value []byte, check HealthCheck) (*Registration, error) {
 	service = services.Dir(service)
 	path := service + "/" + id
-	err := cmp.Or(checkInstance(service, id, value),
-		checkUnit("HealthCheck.Interval", check.Interval), checkUnit("HealthCheck.Timeout", check.Timeout))
+	err := cmp.Or(checkInstance(service, id, value), checkPeriod("HealthCheck.Interval", check.Interval))
 	if err != nil {
 		return nil, fmt.Errorf("register %s: %w", path, err)
 	}
@@ -260,7 +259,7 @@ func (r *Registration) Close(ctx context.Context) error {
 // whole drain.
 func (r *Registration) Drain(ctx context.Context, wait time.Duration) error {
 	hasEnded := ctx.Err() != nil
-	err := cmp.Or(r.Close(ctx), checkUnit("the wait of Drain", wait))
+	err := r.Close(ctx)
 	if hasEnded {
 		ctx = context.WithoutCancel(ctx)
 	}
@@ -387,21 +386,14 @@ type Service struct {
 
 // Services returns the programs that are registered in the directory of a service, in byte order of
 // their ids, and again after each change, as an iterator. The list may be empty. A slow loop gets
-// only the latest list. The iterator ends with an error.
+// only the latest list. The iterator heals and ends as that of [Follow] does.
 //
 // The values are not parsed. To send requests to the servers, use [Client.Discover].
 func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Service, error] {
 	service = services.Dir(service)
 	return func(yield func([]Service, error) bool) {
-		m, err := c.newMirror(ctx, service+"/*", isTooLate)
-		if err != nil {
-			yield(nil, fmt.Errorf("services %s: %w", service, err))
-			return
-		}
-		defer m.Close()
-		m.listsService.Store(true)
 		isFirst := true
-		for v, err := range m.Views(ctx) {
+		for v, err := range c.healingViews(ctx, service+"/*") {
 			if err == nil && isFirst {
 				isFirst, err = false, c.checkEmptyDir(ctx, service, v)
 			}

@@ -267,12 +267,15 @@ func (q *Request) historyRev() int64 {
 }
 
 // roundTrip sends the call's request, and waits for the answer or for the end of the context or the
-// connection. A denied request has had no effect, so it is repeated if there is a newer secret.
+// connection. A denied request has had no effect, so it is repeated after a new login.
 func (c *Conn) roundTrip(ctx context.Context, cl *Call) Reply {
 	sentWith := cl.loginOn(c)
 	r := c.roundTripOnce(ctx, cl)
-	if r.Err != nil && errors.Is(r.Err, errs.Permission) && c.logInAgain(ctx, sentWith) {
-		return c.roundTripOnce(ctx, cl)
+	if r.Err != nil && errors.Is(r.Err, errs.Permission) {
+		if c.logInAgain(ctx, sentWith) {
+			return c.roundTripOnce(ctx, cl)
+		}
+		r.Err = sentWith.explainDenial(r.Err)
 	}
 	return r
 }

@@ -93,9 +93,12 @@ func (cm *Manager) continueCall(ctx context.Context, cn *Conn, cl *Call, r Reply
 		for r.Err == errLate {
 			r = cn.awaitReply(a.ctx, cl)
 		}
-		// retry with a newer secret, as roundTrip does
-		if errors.Is(r.Err, errs.Permission) && cn.logInAgain(a.ctx, sentWith) {
-			return cn.roundTripOnce(a.ctx, cl.newRepeat())
+		// retry after a new login, as roundTrip does
+		if errors.Is(r.Err, errs.Permission) {
+			if cn.logInAgain(a.ctx, sentWith) {
+				return cn.roundTripOnce(a.ctx, cl.newRepeat())
+			}
+			r.Err = sentWith.explainDenial(r.Err)
 		}
 		return r
 	})

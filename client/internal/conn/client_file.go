@@ -1,9 +1,6 @@
 package conn
 
 import (
-	"context"
-	"errors"
-	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -18,8 +15,7 @@ type followedFile struct {
 	warn     func(msg string, args ...any)
 	hasAddrs bool // the client has dialed the addresses of the file
 
-	accepted  atomic.Pointer[string] // the latest secret from the file that a node has accepted
-	isIgnored atomic.Bool            // a warning that the file is unusable has been logged
+	isIgnored atomic.Bool // a warning that the file is unusable has been logged
 }
 
 // followFile returns the followedFile of a client, or nil if it has no client file.
@@ -27,10 +23,7 @@ func (cfg *Config) followFile() *followedFile {
 	if cfg.ClientFile == nil {
 		return nil
 	}
-	first := cfg.ClientFile.First
-	f := &followedFile{source: cfg.ClientFile, warn: cfg.Warn, hasAddrs: cfg.AddrsAreFromFile && !cfg.Pinned}
-	f.accepted.Store(&first.Secret)
-	return f
+	return &followedFile{source: cfg.ClientFile, warn: cfg.Warn, hasAddrs: cfg.AddrsAreFromFile && !cfg.Pinned}
 }
 
 // reload reads the client file again, and returns its last valid content.
@@ -61,36 +54,4 @@ func (f *followedFile) updateAddrs(n *nodes) {
 // isSourceOf reports whether a secret of the client is from the file.
 func (f *followedFile) isSourceOf(secret string) bool {
 	return f != nil && secret != "" && secret == f.source.First.Secret
-}
-
-// secretsFor returns the secrets to try in place of the client's configured secret, newest first. It
-// omits secrets of another user, because sessions, mirrors and saved copies belong to the original user.
-func (f *followedFile) secretsFor(secret string) []string {
-	if !f.isSourceOf(secret) {
-		return []string{secret}
-	}
-	latest := f.reload()
-	return slices.DeleteFunc([]string{latest.Secret, latest.OldSecret, *f.accepted.Load()}, func(s string) bool {
-		return s == "" || userOf(s) != userOf(secret)
-	})
-}
-
-// logInAgain presents a newer secret from the client file after the node has denied a request. It
-// reports whether to repeat that request. sentWith is the value of c.login before it was sent.
-func (c *Conn) logInAgain(ctx context.Context, sentWith *Login) bool {
-	if sentWith == nil || !c.file.isSourceOf(sentWith.inPlaceOf) {
-		return false
-	}
-	for _, secret := range c.file.secretsFor(sentWith.inPlaceOf) {
-		if c.login.Load() != sentWith { // another denied request has already logged in again
-			return true
-		}
-		if secret == sentWith.secret {
-			break
-		}
-		if err := c.presentSecret(ctx, secret, sentWith.inPlaceOf); !errors.Is(err, errs.Permission) {
-			return err == nil || !IsAnswer(err) // also repeat if the connection was lost: the next one logs in
-		}
-	}
-	return false
 }

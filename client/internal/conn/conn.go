@@ -65,8 +65,9 @@ type Conn struct {
 	names   nameBuffer // used only by readAnswers
 	wg      sync.WaitGroup
 
-	file  *followedFile         // the client's client file, or nil
-	login atomic.Pointer[Login] // the latest login that the node has accepted, or nil
+	secrets *secretSources // the files that the client's secret may come from, or nil
+	repair  loginRepair
+	login   atomic.Pointer[Login] // the latest login that the node has accepted, or nil
 
 	WrongUpTo int64 // if not 0, a journal that ends at or before this revision is wrong: see Client.JournalWrongUpTo
 	Discards  int64 // not 0 if the node has given up the journal's tree: see Client.JournalDiscards
@@ -111,6 +112,7 @@ func newConn(nc net.Conn, addr string, wake chan<- struct{}) *Conn {
 		Cluster:  new(Cluster),
 		frames:   proto.NewConn(nc, proto.ConnConfig{Mark: maxWaiting, MaxFrame: maxAnswer}),
 		ended:    make(chan struct{}),
+		repair:   loginRepair{turn: make(chan struct{}, 1)},
 		requests: make(map[int32]openRequest),
 	}
 	rand.Read(c.stamper.lastID[:])

@@ -28,6 +28,7 @@ type dialer struct {
 	isOver func(*Conn) bool // whether a connection leads to a predecessor of the client's cluster
 	wake   chan<- struct{}  // wakes the linkLoop when a connection's state changes
 
+	secrets *secretSources
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
 }
@@ -112,7 +113,7 @@ func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *Con
 		wait.NextStep(ctx)
 	}
 	cn := newConn(nc, addr, d.wake)
-	cn.file = d.file
+	cn.secrets = d.secrets
 	return cn, nil
 }
 

@@ -51,6 +51,7 @@
 //	dial.go           TCP, TLS and the handshake
 //	dial_errors.go    why a round of dials has failed
 //	login.go          secrets
+//	login_again.go    a new login after a denial, with the latest secret of a file
 //	journal.go        the requests of a journal's writer
 //	quorum.go         checks that the node reaches a majority
 //	distance.go       the round-trip time to the node

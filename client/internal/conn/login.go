@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/proto"
@@ -40,11 +41,11 @@ func (cm *Manager) Access(ctx context.Context, secret string) error {
 	}
 }
 
-// presentSecret logs in on a new connection. It tries the latest secrets of the client file, if secret
+// presentSecret logs in on a new connection. It tries the latest secrets of a file, if secret
 // came from there. It also tries the previous secret, because some nodes know only that one during a
 // rotation.
 func (d *dialer) presentSecret(ctx context.Context, cn *Conn, secret string) (err error) {
-	candidates := d.file.secretsFor(secret)
+	candidates := d.secrets.secretsFor(secret)
 	if d.cfg.OldSecret != "" && secret == d.cfg.Secret {
 		candidates = append(candidates, d.cfg.OldSecret)
 	}
@@ -60,7 +61,8 @@ func (d *dialer) presentSecret(ctx context.Context, cn *Conn, secret string) (er
 // differs if an older or newer secret was presented instead.
 type Login struct {
 	secret, inPlaceOf string
-	isGenerated       bool // secret matches generatedSecret
+	isGenerated       bool        // secret matches generatedSecret
+	isRevoked         atomic.Bool // the node has refused secret at the latest attempt to log in again
 }
 
 // LatestLogin returns the latest login that the node has accepted, or nil. Each login has its own pointer.
@@ -82,7 +84,7 @@ func (l *Login) printableUser() string {
 func (c *Conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := NewCall(proto.Request_ACCESS)
 	cl.Msg.Value = []byte(secret)
-	next := &Login{secret, inPlaceOf, generatedSecret.MatchString(secret)}
+	next := &Login{secret: secret, inPlaceOf: inPlaceOf, isGenerated: generatedSecret.MatchString(secret)}
 	changesUser := next.user() != c.login.Load().user()
 	if changesUser {
 		c.countUserChange(1)
@@ -102,8 +104,8 @@ func (c *Conn) presentSecret(ctx context.Context, secret, inPlaceOf string) erro
 	}
 
 	c.login.Store(next)
-	if c.file.isSourceOf(inPlaceOf) {
-		c.file.accepted.Store(&secret)
+	if c.secrets.isSourceOf(inPlaceOf) {
+		c.secrets.accepted.Store(&secret)
 	}
 	return nil
 }

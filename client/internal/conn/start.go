@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -23,6 +24,7 @@ type Config struct {
 	Secret, OldSecret             string
 	TLS                           secure.Files
 	ClientFile                    *clientfile.Source
+	SecretFile                    *secretenv.Source
 	Keepalive, MaxBackoff, GiveUp time.Duration
 	Pinned, Patient, OneCluster   bool
 	Journal                       string
@@ -83,6 +85,7 @@ func prepareManager(ctx context.Context, cfg Config) (*Manager, error) {
 
 	cm := newManager(cfg)
 	cm.dialer.caller, cm.dialer.file, cm.dialer.names = caller, file, lookup.Of(ctx)
+	cm.dialer.secrets = &secretSources{clientFile: file, secretFile: cfg.SecretFile, warn: cfg.Warn}
 	if cm.dialer.names == nil && cfg.DialContext == nil {
 		cm.dialer.names = lookup.New(cm.ctx)
 	}

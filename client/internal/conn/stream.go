@@ -148,7 +148,7 @@ func (s *Stream) sendRequest() error {
 		switch {
 		case errors.Is(refused, errs.Permission):
 			if !s.latest.conn.logInAgain(s.life, s.latest.login) {
-				return refused
+				return s.latest.login.explainDenial(refused)
 			}
 		case IsAny(refused, errs.Full, errs.NoQuorum, errs.Readonly):
 			cn, err = s.conns.moveAway(s.life, s.latest.conn, refused)
@@ -443,7 +443,7 @@ func (sub *subscription) cancelIfFull(tag int32) {
 // is held.
 func (s *Stream) handleError(err error) {
 	switch {
-	case errors.Is(err, errs.Permission) && s.conns.cfg.ClientFile != nil:
+	case errors.Is(err, errs.Permission) && s.latest.conn.mayHeal(s.latest.login):
 		s.state, s.err = streamRefused, err
 	case s.conns.cfg.Pinned, IsAny(err, errs.Recovered, errs.RightsChanged):
 		s.endLocked(err)

@@ -68,8 +68,10 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 
 func (c *ClientFile) hasSecret() bool { return c.File != nil && c.File.Secret != "" }
 
-// Apply returns a configuration with the file's secret and CA.
+// Apply returns a configuration with the file's secret and CA. Its clients follow the file that their
+// secret came from.
 func (c *ClientFile) Apply(cfg client.Config) client.Config {
+	cfg.SecretFile = secretFile
 	if c.File != nil {
 		cfg.TLS, cfg.ClientFile = c.File.TLS(cfg.TLS), c.source
 	}
@@ -82,7 +84,7 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 // Environ returns the changes of the environment with which a child process reaches the cluster that
 // Choose has chosen, with the same secret and TLS files.
 func (c *ClientFile) Environ() []string {
-	changes := c.given.Environ(c.File)
+	changes := append(c.given.Environ(c.File), secretFile.Environ()...)
 	if c.flagTLS != (client.Files{}) {
 		changes = append(changes, c.flagTLS.Environ()...)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -31,6 +32,10 @@ func ForNode() error {
 	}
 	return prepare(true)
 }
+
+// secretFile is the file that the presented secret came from, or nil. The environment has only the secret that
+// the file had when the program started.
+var secretFile *secretenv.Source
 
 func prepare(node bool) error {
 	secure.CheckKeyFiles(CheckKeyFile)
@@ -53,6 +58,7 @@ func prepare(node bool) error {
 		}
 	}
 
+	secretFile = secretenv.SourceOf(os.Getenv, access.Presented(func(name string) string { return values[name] }))
 	for name, value := range values {
 		if value == "" {
 			continue

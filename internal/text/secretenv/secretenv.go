@@ -124,12 +124,15 @@ func CheckPrivate(path string) error {
 	return nil
 }
 
+// presentedVariables returns the variables of a client's secret. The first one that is set counts.
+func presentedVariables() []string { return []string{UserVariable, RWVariable, ROVariable} }
+
 // Presented returns the secret that a client presents: a user's secret, or else the read-write secret,
 // or else the read-only secret. before is a fallback for nodes that refuse the secret: the previous
 // secret during a rotation, or else Secret.Literal if it differs. Both can be "". Presented reads only
 // the files that it needs.
 func Presented(getenv func(string) string) (secret, before string, err error) {
-	for _, variable := range []string{UserVariable, RWVariable, ROVariable} {
+	for _, variable := range presentedVariables() {
 		s, err := Find(getenv, variable)
 		if err != nil {
 			return "", "", err

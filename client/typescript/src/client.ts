@@ -3,7 +3,6 @@ import type { Answer } from "./answer.js";
 import { isOldNodes } from "./api_level.js";
 import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
-import { ClientFile } from "./client_file.js";
 import { type LeadOptions, runCandidate, type Work } from "./election.js";
 import { findCluster } from "./environment.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
@@ -91,17 +90,16 @@ export class Client {
    *
    * Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
    * the client uses ~/.doozer-client or /etc/doozer/client. Unless you name a file, a secret in DOOZER_USER, DOOZER_RWSECRET or
-   * DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY.
+   * DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. The client
+   * reads the file of the CA again too, and that of a variable such as DOOZER_USER_FILE.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
     checkOptionNames("fromFile", options, ["timeout", "cert", "key"]);
     const given = Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined));
-    const found = await findCluster(path);
-    if (!(found instanceof ClientFile)) return new Client(found.urls, { ...found.options, ...given });
-
-    const { urls, secrets: [secret], cas } = found.content;
-    const client = new Client(urls, { ...given, ...(secret && { secret }), ca: cas.join("") });
-    client.nodes.follow(found);
+    const { source, options: found } = await findCluster(path);
+    const { urls, secrets: [secret], cas } = source.content;
+    const client = new Client(urls, { ...found, ...given, ...(secret && { secret }), ca: cas.join("") });
+    client.nodes.follow(source);
     return client;
   }
 

@@ -16,6 +16,13 @@ export interface Content {
   cas: string[];
 }
 
+/** Where a running client finds its latest addresses, CAs and secrets. */
+export interface Source {
+  readonly content: Content;
+  /** Returns the latest valid content. That is the same object while it is unchanged. */
+  reload(): Content;
+}
+
 /** The part of the module node:fs that the client uses. */
 export interface Files {
   promises: { readFile(path: string): Promise<Uint8Array>; lstat(path: string): Promise<unknown> };
@@ -48,10 +55,10 @@ const shortest = (address: string): string => address.replace(/(:8046|\/)$/, "")
 const notPath = /\S\s*[\r\n]\s*\S|-----BEGIN|(secret|SECRET)\w* *=|^[A-Za-z0-9+][A-Za-z0-9+/=]{63,}\s*$|^([^/:]+:)?[A-Z2-7]{26,}\s*$/;
 
 /** A client file, which can be replaced or deleted while the program runs. */
-export class ClientFile {
+export class ClientFile implements Source {
   /** The content of the file when it was last read successfully. */
   content: Content;
-  #ownSecret: string | undefined;
+  #ownSecret: (() => string) | undefined;
 
   private constructor(
     private readonly files: Files,
@@ -78,10 +85,10 @@ export class ClientFile {
     return addresses.some((address) => listed.includes(shortest(address)));
   }
 
-  /** Uses the program's own secret in place of those of the file, also after a reload. */
-  replaceSecret(secret: string): void {
-    this.#ownSecret = secret;
-    this.content = { ...this.content, secrets: [secret] };
+  /** Uses the program's own secret in place of those of the file. Each reload calls `latest` for it. */
+  replaceSecret(latest: () => string): void {
+    this.#ownSecret = latest;
+    this.content = { ...this.content, secrets: [latest()] };
   }
 
   /**
@@ -96,12 +103,14 @@ export class ClientFile {
     } catch {
       // The file is gone or invalid, so the last valid content stays in use.
     }
+    const own = this.#ownSecret?.();
+    if (own !== undefined && own !== this.content.secrets[0]) this.content = { ...this.content, secrets: [own] };
     return this.content;
   }
 
   private check(text: string): Content {
     if (this.hasModes && /^\s*(old-)?secret\s*=[ \t]*\S/m.test(text)) checkPrivate(this.files, this.path, "the client file");
-    return { ...parse(this.path, text), ...(this.#ownSecret && { secrets: [this.#ownSecret] }) };
+    return { ...parse(this.path, text), ...(this.#ownSecret && { secrets: this.content.secrets }) };
   }
 }
 

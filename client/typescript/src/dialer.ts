@@ -16,6 +16,8 @@ export interface Tls {
 export interface Credentials {
   /** The only CAs to trust. By default, the CAs of the process are trusted. */
   ca?: string | undefined;
+  /** Whether a CA in `ca` counts without its root. */
+  allowPartialTrustChain?: boolean;
   /** The client's own certificate, for nodes that demand one. */
   cert?: string | undefined;
   /** The private key of `cert`. */

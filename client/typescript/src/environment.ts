@@ -1,8 +1,9 @@
 // Finds a program's cluster from a client file or the environment. doc/clients.md#which-cluster states the rule, and
 // client/testdata/environment.json tests it in all programs and libraries.
-import { ClientFile, checkPrivate, type Files, type Process, splitAddresses, unquote } from "./client_file.js";
+import { ClientFile, checkPrivate, type Files, type Process, type Source, splitAddresses, unquote } from "./client_file.js";
 import { importBuiltin } from "./disk.js";
 import { isPlainObject } from "./slips.js";
+import { followSecret, followVariables } from "./sources.js";
 import { decode } from "./values.js";
 
 const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
@@ -13,20 +14,20 @@ const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_
 const likeURI = /^DO+[SZ]+ER(UR[IL]S?|UIR)$/;
 const likeFile = /^DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)$/;
 
-/** The arguments of `new Client`, for a cluster that the environment names without a client file. */
+/** A cluster, and the files for TLS that the environment names without a client file. */
 export interface Settings {
-  urls: string[];
-  options: { secret?: string; ca?: string; cert?: string; key?: string };
+  source: Source;
+  options: { ca?: string; cert?: string; key?: string };
 }
 
 /** Returns the client file at the path `given`. Without a path, returns the client file or the settings that the environment names. */
-export async function findCluster(given: string | undefined): Promise<ClientFile | Settings> {
+export async function findCluster(given: string | undefined): Promise<Settings> {
   if (isPlainObject(given)) throw new TypeError("fromFile takes a path first, as in fromFile(undefined, { timeout: 5000 })");
   if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
   const files: Files = await importBuiltin("node:fs");
   const process: Process = (await importBuiltin("node:process")).default;
   const file = await (given === undefined || given === null ? chooseFile(files, process) : ClientFile.read(files, process, given));
-  if (file) return file;
+  if (file) return { source: file, options: {} };
 
   const urls = splitAddresses(variable(process, "DOOZER_URI")).filter((address) => /^https?:\/\//i.test(address));
   if (urls.length === 0) {
@@ -37,7 +38,8 @@ export async function findCluster(given: string | undefined): Promise<ClientFile
     if (variable(process, tlsVariables[option])) options[option] = await readFileIn(files, process, tlsVariables[option]);
   }
   const secret = await readSecret(files, process);
-  return { urls, options: { ...options, ...(secret && { secret }) } };
+  const latest = secret ? await followSecret(files, process, secretVariables, secret) : undefined;
+  return { source: await followVariables(files, process, urls, latest, options.ca), options };
 }
 
 const variable = ({ env }: Process, name: string): string => unquote(env[name] ?? "");
@@ -64,7 +66,7 @@ async function chooseFile(files: Files, process: Process): Promise<ClientFile | 
 
   checkSpelling(process, file, named);
   const secret = file && !named && (await readSecret(files, process));
-  if (secret) file?.replaceSecret(secret.trim());
+  if (secret) file?.replaceSecret(await followSecret(files, process, secretVariables, secret));
   return file;
 }
 

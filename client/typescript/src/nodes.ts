@@ -4,7 +4,7 @@ import { Attempt } from "./attempt.js";
 import { Backlog } from "./backlog.js";
 import { pauseAfterRound } from "./backoff.js";
 import { Choice } from "./choice.js";
-import type { ClientFile, Content } from "./client_file.js";
+import type { Content, Source } from "./client_file.js";
 import { Closers } from "./closers.js";
 import type { Crowd } from "./crowd.js";
 import { NotSent } from "./dialer.js";
@@ -110,7 +110,7 @@ export class Nodes {
   // These fields hold secrets. With "#", no logger or serializer can reach them.
   readonly #headers: Record<string, string> = {};
   readonly #secret: string = ""; // the first one; a client file can replace it with another one of the same user
-  #file: ClientFile | undefined;
+  #file: Source | undefined;
   #content: Content | undefined; // of the file, whose addresses and CAs are in use
 
   constructor(urls: string | string[], secret: Value | undefined, private transport?: Transport) {
@@ -193,8 +193,8 @@ export class Nodes {
     };
   }
 
-  /** Reads the client file again whenever an attempt fails. */
-  follow(file: ClientFile): void {
+  /** Reads the client file, or the files that the environment names, again whenever an attempt fails. */
+  follow(file: Source): void {
     [this.#file, this.#content] = [file, file.content];
   }
 

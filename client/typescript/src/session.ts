@@ -1,5 +1,6 @@
 import type { CallOptions } from "./abort.js";
 import { ask, callsUntil } from "./ask.js";
+import { Backoff } from "./backoff.js";
 import { checkElection } from "./election_check.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
 import { LockGuard } from "./lock_guard.js";
@@ -705,6 +706,8 @@ export async function readCheckedLeader(client: Requester, path: string, signal?
 
 /** Is `Client.leaders`. It aborts `end` at its end. */
 export async function* followLeaders(client: Requester, path: string, end: AbortController): AsyncGenerator<Leader | undefined, void, undefined> {
+  const backoff = new Backoff();
+  let isDenied = false;
   try {
     for (let known: number | undefined, waits = false, checkedAt = 0; !end.signal.aborted; ) {
       let leader: Leader | undefined;
@@ -715,8 +718,13 @@ export async function* followLeaders(client: Requester, path: string, end: Abort
         end.signal.throwIfAborted();
       } catch (why) {
         if (end.signal.aborted || (known !== undefined && isOutage(why))) continue;
-        throw why;
+        if (known === undefined || !(why instanceof Denied)) throw why;
+        if (!isDenied) console.warn(`doozer: the leader of ${path} cannot be read, and the loop keeps trying: ${why.message}`);
+        [isDenied, waits] = [true, false];
+        await sleep(backoff.next(), end.signal);
+        continue;
       }
+      isDenied = false;
       const isNew = (leader?.token ?? 0) !== known;
       if (isNew) yield leader;
       waits = isNew || !waits || !client.nodes.choice.isCheckDue(performance.now() - checkedAt);

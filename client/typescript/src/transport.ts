@@ -87,9 +87,9 @@ export function defaultTransport(names: Names, setup: FetchSetup): Transport {
   return send;
 }
 
-/** Returns a transport that opens its own TLS connections with the given CAs and client certificate. */
+/** Returns a transport that opens its own TLS connections with the given CAs, which may be intermediate ones, and client certificate. */
 export function trusting(credentials: Credentials): Transport {
-  return Object.assign(dialing(true, credentials), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
+  return Object.assign(dialing(true, { ...credentials, allowPartialTrustChain: Boolean(credentials.ca) }), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
 }
 
 /**

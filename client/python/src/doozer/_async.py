@@ -109,10 +109,9 @@ class AsyncClient(RegisteringClient, _Closing):
 
         Without a path, the environment names the cluster. See Client.from_file.
         """
-        cluster = find_cluster(path)
-        client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)
-        if cluster.file is not None:
-            client._nodes.follow(cluster.file)
+        source = find_cluster(path)
+        client = cls(source.content.urls, next(iter(source.content.secrets), None), source.content.tls, timeout=timeout)
+        client._nodes.follow(source)
         return client
 
     async def _begin_session(self) -> BaseSession:

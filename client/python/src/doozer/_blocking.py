@@ -68,12 +68,12 @@ class Client(RegisteringClient):
 
         Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
         the client uses ~/.doozer-client or /etc/doozer/client. Unless you name a file, a secret in DOOZER_USER, DOOZER_RWSECRET or
-        DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY.
+        DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. The client
+        reads these files again too, and that of a variable such as DOOZER_USER_FILE.
         """
-        cluster = find_cluster(path)
-        client = cls(cluster.urls, cluster.secret, cluster.tls, timeout=timeout)
-        if cluster.file is not None:
-            client._nodes.follow(cluster.file)
+        source = find_cluster(path)
+        client = cls(source.content.urls, next(iter(source.content.secrets), None), source.content.tls, timeout=timeout)
+        client._nodes.follow(source)
         return client
 
     async def _begin_session(self) -> BaseSession:

@@ -6,9 +6,11 @@ import contextlib
 import os
 import re
 import ssl
-from typing import NamedTuple
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
 
 from ._secret import SecretBytes, SecretText
+from ._tls import trusting
 from ._values import decode
 
 MAX_BYTES = 16 << 20
@@ -42,6 +44,15 @@ class Content(NamedTuple):
         return bool(shared) and bool(self.authorities) == bool(old.authorities) and bool(self.secrets or not old.secrets)
 
 
+class Source(Protocol):
+    """Where a running client finds its latest addresses, CAs and secrets."""
+
+    content: Content
+
+    def reload(self) -> Content:
+        """Return the latest valid content. That is the same object as before if it is unchanged."""
+
+
 class ClientFile:
     """A client file, which can be replaced or deleted while the program runs."""
 
@@ -52,7 +63,7 @@ class ClientFile:
             raise FileNotFoundError("the client file: a path is needed, but this looks like a secret or the content of a file")
         self._path = path if os.path.isabs(path) else os.path.join(os.getcwd(), path)
         self._text = _read(path)
-        self._own_secrets: list[str] = []
+        self._own_secret: Callable[[], str] | None = None
         try:
             self.content = _parse(decode(self._text))  # the latest valid content
         except (ValueError, ssl.SSLError) as why:
@@ -62,10 +73,10 @@ class ClientFile:
         # Raise outside the except clause, so that the error has no __context__, which would hold the file's text.
         raise ValueError(f"the client file {path}: {problem}")
 
-    def replace_secret(self, secret: str) -> None:
-        """Use the program's own secret in place of those of the file, also after a reload."""
-        self._own_secrets = [secret]
-        self.content = self.content._replace(secrets=self._own_secrets)
+    def replace_secret(self, latest: Callable[[], str]) -> None:
+        """Use the program's own secret in place of those of the file. Each reload calls latest for it."""
+        self._own_secret = latest
+        self.content = self.content._replace(secrets=[latest()])
 
     def reload(self) -> Content:
         """Read the file again, and return its latest valid content. That is the same object as before if the file is unchanged.
@@ -76,7 +87,9 @@ class ClientFile:
             if os.path.isfile(self._path) and (text := _read(self._path)) != self._text:
                 content = _parse(decode(text))
                 if content.continues(self.content):
-                    self.content, self._text = content._replace(secrets=self._own_secrets or content.secrets), text
+                    self.content, self._text = content._replace(secrets=self.content.secrets) if self._own_secret else content, text
+        if self._own_secret and (secrets := [self._own_secret()]) != self.content.secrets:
+            self.content = self.content._replace(secrets=secrets)
         return self.content
 
 
@@ -143,7 +156,4 @@ def _parse(text: str) -> Content:
         return Content(urls, secrets, [], None, nodes)
     if not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("it has a CA, so its urls have to begin with https://")
-
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # This context trusts only the file's CAs, not those of this machine.
-    tls.load_verify_locations(cadata=b"".join(authorities))
-    return Content(urls, secrets, authorities, tls, nodes)
+    return Content(urls, secrets, authorities, trusting(cadata=b"".join(authorities)), nodes)

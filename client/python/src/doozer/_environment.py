@@ -8,12 +8,10 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import ssl
-from typing import NamedTuple
 
-from ._client_file import MAX_BYTES, ClientFile, check_private, unquote
-from ._secret import SecretBytes, SecretText
-from ._values import secret_in
+from ._client_file import ClientFile, Source, unquote
+from ._secret import SecretText
+from ._sources import TlsFiles, Variables, follow_secret, path_in, read_secret_file
 
 # The variables that can hold the secret; the first one that is set is used.
 SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
@@ -24,20 +22,11 @@ _LIKE_URI = re.compile("DO+[SZ]+ER(UR[IL]S?|UIR)")
 _LIKE_FILE = re.compile("DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)")
 
 
-class Cluster(NamedTuple):
-    """The arguments for a client's constructor, and the client file that they come from, if any."""
-
-    urls: list[str]
-    secret: str | None
-    tls: ssl.SSLContext | None
-    file: ClientFile | None
-
-
-def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
+def find_cluster(path: str | os.PathLike[str] | None) -> Source:
     """Return the cluster that the client file at path names. If path is None, return the cluster that the environment names."""
     file = _choose_file() if path is None else ClientFile(path)
     if file is not None:
-        return Cluster(file.content.urls, next(iter(file.content.secrets), None), file.content.tls, file)
+        return file
 
     urls: list[str] = [SecretText(url) for url in _addresses_in("DOOZER_URI") if url.lower().startswith(("http://", "https://"))]
     if not urls:
@@ -45,7 +34,8 @@ def find_cluster(path: str | os.PathLike[str] | None) -> Cluster:
         raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
     if _variable("DOOZER_TLSCA") and not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("DOOZER_TLSCA is set, so the URLs in DOOZER_URI have to begin with https://")
-    return Cluster(urls, _read_secret(), _read_tls(), None)
+    secret = _read_secret()
+    return Variables(urls, follow_secret(SECRET_VARIABLES, secret) if secret else None, _read_tls())
 
 
 def _variable(name: str) -> str:
@@ -76,7 +66,7 @@ def _choose_file() -> ClientFile | None:
 
     _check_spelling(file, named)
     if file is not None and not named and (secret := _read_secret()):
-        file.replace_secret(secret)
+        file.replace_secret(follow_secret(SECRET_VARIABLES, secret))
     return file
 
 
@@ -112,12 +102,7 @@ def _read_secret() -> str | None:
         if secret := _variable(name):
             return secret
         if _variable(name + "_FILE"):
-            with open(path := _file_in(name + "_FILE"), "rb") as file:
-                check_private(f"{name}_FILE: the file", path, os.fstat(file.fileno()).st_mode)
-                secret = secret_in(SecretBytes(file.read(MAX_BYTES)))
-            if not secret:
-                raise ValueError(f"{name}_FILE: the file {path} has no secret")
-            return secret
+            return read_secret_file(name + "_FILE", _file_in(name + "_FILE"))
     return None
 
 
@@ -126,24 +111,17 @@ def _file_in(name: str) -> str:
 
     The error does not quote the value, which may be a secret by mistake.
     """
-    if not os.path.exists(path := _variable(name)):
+    if not os.path.exists(_variable(name)):
         raise FileNotFoundError(f"{name} has to name a file, and there is none at its path")
-    return path
+    return path_in(name)
 
 
-def _read_tls() -> ssl.SSLContext | None:
+def _read_tls() -> TlsFiles | None:
     names = "DOOZER_TLSCA", "DOOZER_TLSCERT", "DOOZER_TLSKEY"
-    ca, certificate, key = (_file_in(name) if _variable(name) else None for name in names)
+    ca, certificate, key = (_file_in(name) if _variable(name) else "" for name in names)
     if not (ca or certificate):
         return None
     try:
-        if ca:
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # This context trusts only the given CA, not those of this machine.
-            tls.load_verify_locations(ca)
-        else:
-            tls = ssl.create_default_context()
-        if certificate:
-            tls.load_cert_chain(certificate, key)
+        return TlsFiles(ca, certificate, key)
     except OSError as why:
         raise ValueError(f"the files in {', '.join(filter(_variable, names))} cannot be used: {why}") from why
-    return tls

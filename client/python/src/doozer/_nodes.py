@@ -22,7 +22,7 @@ from urllib.parse import urlsplit
 from . import _attempt_rules as rules
 from ._attempts import Attempts, Backoff
 from ._choice import Choice
-from ._client_file import ClientFile, Content
+from ._client_file import Content, Source
 from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
 from ._http import Response, check_head, exchange, format_fields
@@ -35,6 +35,7 @@ from ._slips import check_tls
 from ._stamps import MAX_FAILURES, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
+from ._tls import trust_intermediate_cas
 from ._values import Value, secret_in, user_of
 
 T = TypeVar("T")
@@ -72,11 +73,13 @@ class Nodes:
         check_tls(tls, urls)
         if tls is None and has_https:
             tls = ssl.create_default_context()  # this takes long
+        elif has_https and tls is not None and hasattr(tls, "verify_flags"):
+            trust_intermediate_cas(tls)
         self._nodes: list[Node] = [_node(url, tls) for url in urls]  # only grows, since requests have indexes; choice has those in use
         self._pools = [Pool() for _ in urls]
         self._prefetched = 0  # how many of the nodes have had a lookup
         self._secret = None if secret is None else secret_in(secret)
-        self._file: ClientFile | None = None
+        self._file: Source | None = None
         self._content: Content | None = None  # of the file, whose addresses and CAs are in use
         self._updating = threading.Lock()
         self._forced = {""}  # the values of _FORCED; a set, so that threads need no lock
@@ -111,8 +114,8 @@ class Nodes:
         """The seconds in which all nodes can say that they have no such revision."""
         return (REACH_TIME + CONNECT_TIMEOUT) * len(self.choice.order())
 
-    def follow(self, file: ClientFile) -> None:
-        """Read the client file again whenever an attempt fails."""
+    def follow(self, file: Source) -> None:
+        """Read the client file, or the files that the environment names, again whenever an attempt fails."""
         self._file, self._content = file, file.content
 
     def other_secrets(self, denied: str | None) -> list[str]:

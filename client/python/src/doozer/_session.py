@@ -14,7 +14,7 @@ from functools import partial
 from math import inf
 from typing import Any, Callable, Literal, NamedTuple, get_args
 
-from ._attempts import Attempts
+from ._attempts import Attempts, Backoff
 from ._client import BaseClient, Step, check, delete
 from ._election_check import check_election
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
@@ -799,15 +799,25 @@ async def read_leader(client: BaseClient, path: str, known: int | None, attempts
 
 
 async def await_other_leader(client: BaseClient, path: str, known: Leader | None, attempts: Attempts) -> Leader | None:
-    """Return the leader of an election when it is not the known one. This waits during an outage, until attempts are interrupted."""
+    """Return the leader of an election when it is not the known one. This waits during an outage or a denial, until attempts are interrupted."""
+    backoff, is_denied = Backoff.of_watches(), False
     token = None  # the first request does not wait, so a caller that always cancels early notices a silent node, too
     checked_at = _now()
     while not attempts.abandoned.is_set:
         checked_at = _now() if token is None else checked_at
-        with contextlib.suppress(*OUTAGES):
+        try:
             now = await read_leader(client, path, token, attempts)
+        except OUTAGES:
+            continue
+        except Denied as why:
+            if not is_denied:
+                log.warning("the leader of %s cannot be read, and the loop keeps trying: %s", path, why)
+            is_denied, token = True, None
+            await attempts.abandoned.wait(backoff.next_pause())
+        else:
             if now != known:
                 return now
+            is_denied = False
             is_prompt = token is not None and client._nodes.choice.is_check_due(_now() - checked_at)
             token = None if is_prompt else known.token if known else 0
     return known

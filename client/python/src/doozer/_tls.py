@@ -1,13 +1,29 @@
-"""TLS without I/O, for connections in an event loop.
+"""Which CAs a client trusts, and TLS without I/O for connections in an event loop.
 
 asyncio's own TLS allocates 256 KiB for each connection and twice for each answer, and raises an exception after each read.
 """
 
 from __future__ import annotations
 
+import contextlib
 import ssl
 
 MAX_RECORD = 1 << 14  # the most bytes of plain text in one TLS record
+_PARTIAL_CHAIN = 0x80000  # ssl.VERIFY_X509_PARTIAL_CHAIN, which Python 3.9 lacks
+
+
+def trust_intermediate_cas(context: ssl.SSLContext) -> None:
+    """Let a context trust each CA that it has loaded, as the nodes and the other clients do. By default OpenSSL also demands the root."""
+    with contextlib.suppress(RecursionError):  # A context from before gevent has patched ssl cannot be changed.
+        context.verify_flags = ssl.VerifyFlags(context.verify_flags | _PARTIAL_CHAIN)
+
+
+def trusting(cafile: str | None = None, cadata: bytes | None = None) -> ssl.SSLContext:
+    """Return a context that trusts only the given CAs, and not those of this machine."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cafile, cadata=cadata)
+    trust_intermediate_cas(context)
+    return context
 
 
 class Tls:

@@ -21,8 +21,7 @@ func (tr *trial) editClientFile(edit func(*clientfile.File)) error {
 		return err
 	}
 	edit(f)
-	staged := tr.clientFile() + ".new"
-	return errors.Join(os.WriteFile(staged, []byte(f.Text()), 0o600), os.Rename(staged, tr.clientFile()))
+	return replaceByRename(tr.clientFile(), f.Text())
 }
 
 // rotateSecret replaces the user's secret, first in its file.

@@ -54,7 +54,7 @@ func (l *Files) CheckAccess(ctx context.Context, search SearchFunc) error {
 			err = reasons[had]
 		}
 		switch {
-		case had == "" && slices.Contains(l.maybeFiles, glob) && isFile(ctx, search, path.Dir(glob)):
+		case l.maybeFiles[glob] && isFile(ctx, search, path.Dir(glob)):
 			return validate.Errorf("%s is a file, so it has no tree: did you mean getv?", path.Dir(glob))
 		case errors.Is(err, errOutside), l.maybeDirs[glob] && errors.Is(reasons[dirPrefix(glob)+"**"], errOutside):
 			return l.outsideError(glob)

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -46,7 +45,7 @@ func toFraction(v any) (*big.Rat, error) {
 	if v == nil {
 		return nil, errNull
 	}
-	if text := strings.TrimSpace(fmt.Sprint(v)); decimal.MatchString(text) {
+	if text := strings.TrimSpace(fmt.Sprint(withoutSpelling(v))); decimal.MatchString(text) {
 		if r, ok := new(big.Rat).SetString(text); ok {
 			return r, nil
 		}
@@ -124,6 +123,6 @@ func onFractions(apply func(z, x, y *big.Rat) *big.Rat, divides bool) func(any, 
 		if math.IsInf(rounded, 0) {
 			return nil, errTooLarge
 		}
-		return withNumbers(json.Number(strconv.FormatFloat(rounded, 'f', -1, 64))), nil
+		return newNumber(strconv.FormatFloat(rounded, 'f', -1, 64)), nil
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"text/template"
 	"unicode/utf8"
+
+	"github.com/ha/doozer/internal/text/editcheck"
+	"github.com/ha/doozer/internal/text/strictjson"
 )
 
 // The functions of this file, arithmetic.go and default.go have the names and arguments of Sprig's. That
@@ -22,8 +25,8 @@ func conversionFunctions(l *Files) template.FuncMap {
 		"fromJson":     parseJSON,
 		"toJson":       func(v any) (string, error) { return formatJSON(v, "") },
 		"toPrettyJson": func(v any) (string, error) { return formatJSON(v, "  ") },
-		"fromYaml":     func(text string) (any, error) { return parseYAML(text, l.unquoted) },
-		"toYaml":       func(v any) (string, error) { return formatYAML(v, l.unquoted) },
+		"fromYaml":     parseYAML,
+		"toYaml":       formatYAML,
 		"quote":        quoteValues,
 		"b64enc":       l.encodeBase64,
 		"b64dec":       decodeBase64,
@@ -40,7 +43,7 @@ func scalarText(v any) (string, error) {
 	switch v.(type) {
 	case nil:
 		return "", errNull
-	case []any, []string, []file, []instance, map[string]any, file:
+	case []any, []string, []file, []instance, map[string]any, unquotedKeys, file:
 		return "", errors.New("a list or an object cannot be used as text; choose a field, or use toJson")
 	}
 	return fmt.Sprint(v), nil
@@ -67,7 +70,7 @@ func (l *Files) joinValues(list any, sep string) (_ string, err error) {
 		return "", nil
 	}
 	items := reflect.ValueOf(list)
-	if items.Kind() != reflect.Slice {
+	if _, isNumber := list.(spelledNumber); isNumber || items.Kind() != reflect.Slice {
 		return "", errors.New("the value is not a list")
 	}
 	texts := make([]string, items.Len())
@@ -79,8 +82,18 @@ func (l *Files) joinValues(list any, sep string) (_ string, err error) {
 	return strings.Join(texts, sep), nil
 }
 
-// MarshalJSON implements json.Marshaler.
-func (n number) MarshalJSON() ([]byte, error) { return []byte(n.String()), nil }
+// parseJSON reads one JSON value, with the extensions that the checks of a write allow.
+func parseJSON(text string) (any, error) {
+	standard := editcheck.StandardJSON([]byte(text))
+	v, err := strictjson.Parse(standard)
+	if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax {
+		line, _ := strictjson.CheckSyntax(standard)
+		return nil, fmt.Errorf("line %d: %w", line, err)
+	} else if err != nil {
+		return nil, err
+	}
+	return withNumbers(v), nil
+}
 
 // formatJSON returns a value as JSON, with sorted keys, and without a final line feed.
 func formatJSON(v any, indent string) (string, error) {

@@ -80,6 +80,15 @@ func TestDataFunctions(t *testing.T) {
 			"no true NO no 2",
 		},
 
+		{`{{with fromYaml "no"}}{{. | upper}} {{printf "%T" .}} {{. | hasPrefix "n"}} {{len .}}{{end}}`, "NO string true 2"},
+		{`{{fromYaml "'80': a\n'b c': d" | toYaml}}|{{fromYaml "80: a\n'b: c': d" | toYaml}}`, "\"80\": a\nb c: d|80: a\n'b: c': d"},
+		{`{{(fromYaml "a: &a {'on': 1}\nb: {<<: [*a]}").b | toYaml}}`, `"on": 1`},
+		{`{{$y := fromYaml "a: b"}}{{$y.port | default 80}} {{range $k, $v := $y}}{{upper $k}}{{upper $v}}{{end}}`, "80 AB"},
+
+		// A template reads the dialects that the checks of a write accept.
+		{`{{fromJson "\uFEFF{ // a\r\n\"u\": \"http://b\", /* c */ \"l\": [1,],}" | toJson}}`, `{"l":[1],"u":"http://b"}`},
+		{`{{(fromYaml "# a\n%YAML 1.2\n---\nv: '%YAML 1.2'").v}} {{(fromYaml "a: !Ref b").a}}`, "%YAML 1.2 b"},
+
 		{`{{service "web" | withTag "Canary"}} {{service "web" | withoutTag "canary"}}`, "[[2001:db8::1]:81] [10.0.0.1:80]"},
 		{`{{$s := service "two"}}{{range withTag "us" $s}}{{.Standby}}{{end}} {{(index $s 1).Standby}}`, "false true"},
 		{`{{service "web" | withTag "can" | toJson}}`, "[]"},
@@ -95,33 +104,59 @@ func TestDataFunctions(t *testing.T) {
 	}
 }
 
+func TestYAMLNumbersKeepTheirDigits(t *testing.T) {
+	for _, c := range []struct{ digits, json, value string }{
+		{"0640", `"0640"`, "416"},
+		{"08", `"08"`, "8"},
+		{"0000", `"0000"`, "0"},
+		{"0o640", "416", "416"},
+		{"0x1F", "31", "31"},
+		{"1_000", "1000", "1000"},
+		{"1e3", "1e3", "1000"},
+		{"+1", "1", "1"},
+		{".5", "0.5", "0.5"},
+		{"0.0", "0.0", "0"},
+		{"1.10", "1.10", "1.1"},
+	} {
+		text := fmt.Sprintf(`{{$y := fromYaml "k: %s"}}{{$y.k}} {{quote $y.k}} {{toYaml $y.k}} {{toYaml $y}} {{toJson $y}} `+
+			`{{addf $y.k 0}} {{eq $y.k %s}} {{eq $y.k "%[1]s"}} {{not $y.k}}`, c.digits, c.value)
+		want := fmt.Sprintf(`%s %[1]q %[1]s k: %[1]s {"k":%s} %s true true %v`, c.digits, c.json, c.value, c.value == "0")
+		if got, err := executeOnSample(sampleFiles(), text); err != nil || got != want {
+			t.Errorf("%s: got %q and %v, want %q", c.digits, got, err, want)
+		}
+	}
+}
+
 func TestDataFunctionsRefuseBadInput(t *testing.T) {
 	for text, why := range map[string]string{
-		`{{add 1 "ten"}}`:             "not a number",
-		`{{add 1 ""}}`:                "not a number",
-		`{{addf 1 "1e999999999"}}`:    "not a number",
-		`{{add 1 .null}}`:             "null or missing",
-		`{{mul 8 .half}}`:             "has a fraction",
-		`{{mul .id .id}}`:             "64 bits",
-		`{{mulf 1e300 1e300}}`:        "64 bits",
-		`{{mod 1 .zero}}`:             "division by zero",
-		`{{b64dec "?"}}`:              "illegal base64",
-		`{{b64enc .db}}`:              "use toJson",
-		`{{indent -1 "a"}}`:           "the width",
-		`{{join .holes ","}}`:         "element 0: the value is null",
-		`{{join .db ","}}`:            "not a list",
-		`{{toYaml (gets "/binary")}}`: "not UTF-8",
-		`{{fromYaml "a: 1\na: 2"}}`:   "already defined",
-		`{{fromYaml "a\n---\nb"}}`:    "several documents",
-		`{{fromYaml "&a [*a]"}}`:      "contains itself",
-		`{{fromYaml (getv "/bomb")}}`: "excessive aliasing",
-		`{{default .port 1}}`:         "no entry for key",
-		`{{quote .null}}`:             "null or missing",
-		`{{quote .list}}`:             "use toJson",
-		`{{tree "/app/*"}}`:           "bad path",
-		`{{tree ""}}`:                 "bad path",
-		`{{tree "/" | toYaml}}`:       "not UTF-8",
-		`{{service ""}}`:              "bad path",
+		`{{add 1 "ten"}}`:              "not a number",
+		`{{add 1 ""}}`:                 "not a number",
+		`{{addf 1 "1e999999999"}}`:     "not a number",
+		`{{add 1 .null}}`:              "null or missing",
+		`{{mul 8 .half}}`:              "has a fraction",
+		`{{mul .id .id}}`:              "64 bits",
+		`{{mulf 1e300 1e300}}`:         "64 bits",
+		`{{mod 1 .zero}}`:              "division by zero",
+		`{{b64dec "?"}}`:               "illegal base64",
+		`{{b64enc .db}}`:               "use toJson",
+		`{{indent -1 "a"}}`:            "the width",
+		`{{join .holes ","}}`:          "element 0: the value is null",
+		`{{join .db ","}}`:             "not a list",
+		`{{toYaml (gets "/binary")}}`:  "not UTF-8",
+		`{{fromYaml "a: 1\na: 2"}}`:    "already defined",
+		`{{fromYaml "a\n---\nb"}}`:     "several documents",
+		`{{fromYaml "&a [*a]"}}`:       "contains itself",
+		`{{fromYaml (getv "/bomb")}}`:  "excessive aliasing",
+		`{{fromJson "[1,\n2 3]"}}`:     "line 2: invalid character",
+		`{{join (fromYaml "00") ","}}`: "not a list",
+		`{{quote (fromYaml "a: b")}}`:  "use toJson",
+		`{{default .port 1}}`:          "no entry for key",
+		`{{quote .null}}`:              "null or missing",
+		`{{quote .list}}`:              "use toJson",
+		`{{tree "/app/*"}}`:            "bad path",
+		`{{tree ""}}`:                  "bad path",
+		`{{tree "/" | toYaml}}`:        "not UTF-8",
+		`{{service ""}}`:               "bad path",
 	} {
 		if got, err := executeOnSample(sampleFiles(), text); !strings.Contains(fmt.Sprint(err), why) {
 			t.Errorf("%s: got %q and %v, want %q", text, got, err, why)

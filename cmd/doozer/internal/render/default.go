@@ -22,6 +22,9 @@ func orDefault(other, v any) any {
 // withOptionalKey makes it safe to look up key in v. For an object or nil, it returns an object in which
 // the key exists, with nil if it was missing.
 func withOptionalKey(v any, key string) any {
+	if object, ok := v.(unquotedKeys); ok {
+		v = map[string]any(object)
+	}
 	if object, isObject := v.(map[string]any); isObject || v == nil {
 		return map[string]any{key: object[key]}
 	}

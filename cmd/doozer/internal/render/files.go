@@ -36,11 +36,10 @@ type Files struct {
 type execution struct {
 	lookups   lookups
 	maybeDirs map[string]bool // the plain paths whose listing is empty, which may be directories
-	// maybeFiles holds up to fewGlobs globs for which the template function "tree" found nothing, perhaps
+	// maybeFiles holds the globs for which the template function "tree" found nothing, perhaps
 	// because its argument is a file instead of a directory.
-	maybeFiles []string
+	maybeFiles map[string]bool
 	warnings   []string
-	unquoted   unquotedTexts
 }
 
 // FilesMatching returns a set of the files that match a glob. If glob is "", the set holds the files

@@ -2,14 +2,11 @@ package render
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"math/big"
 	"os"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
 	"text/template"
@@ -17,7 +14,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/store"
 )
@@ -213,8 +209,8 @@ func (l *Files) getTree(dir string) (map[string]any, error) {
 	}
 	prefix := dirPrefix(dir)
 	files, err := l.getFiles(prefix + "**")
-	if len(files) == 0 && len(l.maybeFiles) < fewGlobs {
-		l.maybeFiles = append(l.maybeFiles, prefix+"**")
+	if len(files) == 0 {
+		l.maybeFiles[prefix+"**"] = true
 	}
 
 	root := make(map[string]any)
@@ -263,138 +259,4 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 	l.noteLookup(prefix+"**", found)
 	slices.Sort(list)
 	return list, nil
-}
-
-// number is a JSON number in its original spelling. Zero is stored as "", so that templates treat it as
-// false.
-type number string
-
-// parseJSON reads one JSON value.
-func parseJSON(text string) (any, error) {
-	v, err := strictjson.Parse([]byte(text))
-	if err != nil {
-		return nil, err
-	}
-	return withNumbers(v), nil
-}
-
-// withNumbers recursively converts every json.Number in v to a number.
-func withNumbers(v any) any {
-	switch v := v.(type) {
-	case json.Number:
-		if f, err := v.Float64(); err == nil && f == 0 {
-			return number("")
-		}
-		return number(v)
-	case []any:
-		for i := range v {
-			v[i] = withNumbers(v[i])
-		}
-	case map[string]any:
-		for key := range v {
-			v[key] = withNumbers(v[key])
-		}
-	}
-	return v
-}
-
-func (n number) String() string { return cmp.Or(string(n), "0") }
-
-// Format prints the digits for %s, and for %v without a precision. It prints an integer exactly for %d,
-// and otherwise formats the number as a float64.
-func (n number) Format(f fmt.State, verb rune) {
-	_, rounded := f.Precision()
-	switch {
-	case verb == 's', verb == 'v' && !rounded:
-		fmt.Fprintf(f, fmt.FormatString(f, 's'), n.String())
-		return
-	case verb == 'd':
-		if i, ok := new(big.Int).SetString(n.String(), 10); ok {
-			fmt.Fprintf(f, fmt.FormatString(f, verb), i)
-			return
-		}
-	}
-	fmt.Fprintf(f, fmt.FormatString(f, verb), n.toFloat())
-}
-
-func (n number) toFloat() float64 {
-	f, _ := json.Number(n.String()).Float64() // infinite if it is too large
-	return f
-}
-
-// comparisonFunctions returns replacements for text/template's eq, ne, lt, le, gt and ge. They compare
-// JSON numbers by value, with each other and with Go numbers, and pass other types to the built-in
-// functions.
-func comparisonFunctions() template.FuncMap {
-	funcs := template.FuncMap{}
-	for _, name := range []string{"ne", "lt", "le", "gt", "ge"} {
-		funcs[name] = newComparison(name)
-	}
-
-	equal := newComparison("eq")
-	funcs["eq"] = func(a any, others ...any) (bool, error) {
-		if len(others) == 0 {
-			return false, errors.New("missing argument for comparison")
-		}
-		for _, b := range others {
-			if is, err := equal(a, b); is || err != nil {
-				return is, err
-			}
-		}
-		return false, nil
-	}
-	return funcs
-}
-
-func newComparison(name string) func(a, b any) (bool, error) {
-	builtin := template.Must(template.New(name).Parse("{{" + name + " (index . 0) (index . 1)}}"))
-	return func(a, b any) (bool, error) {
-		if order, ok := compareNumbers(a, b); ok {
-			a, b = order, 0
-		}
-		var result strings.Builder
-		err := builtin.Execute(&result, []any{a, b})
-		for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-			err = inner // strip the wrappers, which name this helper template
-		}
-		return result.String() == "true", err
-	}
-}
-
-// compareNumbers compares two numbers. ok is false unless at least one of them is a JSON number.
-func compareNumbers(a, b any) (order int, ok bool) {
-	_, ofJSON := a.(number)
-	if _, too := b.(number); !ofJSON && !too {
-		return 0, false
-	}
-	binary := reflect.ValueOf(a).CanFloat() || reflect.ValueOf(b).CanFloat()
-	x, y := toBig(a, binary), toBig(b, binary)
-	if x == nil || y == nil {
-		return 0, false
-	}
-	return x.Cmp(y), true
-}
-
-// toBig returns the value of a number, or nil for anything else. If binary is set, a JSON number is
-// first rounded to float64, like a constant in a template.
-func toBig(v any, binary bool) *big.Float {
-	n, ofJSON := v.(number)
-	r := reflect.ValueOf(v)
-	switch {
-	case ofJSON && binary:
-		return new(big.Float).SetFloat64(n.toFloat())
-	case ofJSON:
-		f, _, err := big.ParseFloat(n.String(), 10, 1024, big.ToNearestEven)
-		if err != nil {
-			return nil
-		}
-		return f
-	case r.CanFloat():
-		return new(big.Float).SetFloat64(r.Float())
-	case r.CanInt():
-		return new(big.Float).SetInt64(r.Int())
-	case r.CanUint():
-		return new(big.Float).SetUint64(r.Uint())
-	}
-	return nil
 }

@@ -29,7 +29,7 @@ func TestTemplateNumbers(t *testing.T) {
 		`"huge":123456789012345678901234567890,"list":[2592000,"x",null,true,{"deep":1000000}]}`
 	l := &Files{needed: "/**", files: map[string]client.File{"/j": {Path: "/j", Value: []byte(value)}}}
 	for text, want := range map[string]string{
-		`{{.max}} {{.id}} {{.huge}} {{.version}} {{.tiny}} {{.neg}} {{.zero}} {{.none}}`:                        "1048576 9007199254740993 123456789012345678901234567890 1.10 1e-7 -5 0 0",
+		`{{.max}} {{.id}} {{.huge}} {{.version}} {{.tiny}} {{.neg}} {{.zero}} {{.none}}`:                        "1048576 9007199254740993 123456789012345678901234567890 1.10 1e-7 -5 0 0.0",
 		`{{.list}} {{(index .list 4).deep}}`:                                                                    "[2592000 x <nil> true map[deep:1000000]] 1000000",
 		`{{printf "%.0f %d %s %v %8v|%.2f|%g" .max .max .max .max .neg .version .max}}`:                         "1048576 1048576 1048576 1048576       -5|1.10|1.048576e+06",
 		`{{print .id}} {{println .huge}}`:                                                                       "9007199254740993 123456789012345678901234567890\n",

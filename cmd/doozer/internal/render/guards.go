@@ -10,8 +10,7 @@ import (
 	"text/template/parse"
 )
 
-// This file turns two mistakes into errors, for which text/template would write wrong text: a null
-// in the output, and a pipeline into a function that takes its text first.
+// This file turns a null in the output into an error. text/template would print it as <nil> or <no value>.
 
 var errNull = errors.New(`the value is null or missing; give it a default, as in {{or .port 80}}`)
 

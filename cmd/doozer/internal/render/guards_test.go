@@ -20,7 +20,6 @@ func TestNullAndPipelines(t *testing.T) {
 		`{{or .port 80}} {{.zero}} {{$p := .port}}{{if $p}}x{{end}}{{"<no value>"}}`: "80 0 <no value>",
 		`{{"a-b" | replaceAll "-" "_"}} {{replace "a-b" "-" "_"}}`:                   "a_b a_b",
 		`{{"a,b" | splitList "," | joinList ";"}} {{"ab" | hasText "b"}}`:            "a;b true",
-		`{{"db" | replace "http://HOST" "HOST"}}`:                                    "http://db",
 		`{{if ne (printf "%T" .port) "string"}}other{{end}}`:                         "other",
 		`{{if eq (print .port) "true"}}x{{end}}{{print .zero}}`:                      "0",
 		`{{$p := printf "%v" .port}}{{if ne $p "<nil>"}}{{$p}}{{end}}`:               "",
@@ -48,8 +47,8 @@ func TestNullAndPipelines(t *testing.T) {
 		`{{template "d" .}}`:                    "null or missing",
 		`{{printf "%d" .port}}`:                 "null or missing",
 		`{{.port | urlquery}}`:                  "null or missing",
-		`{{"a-b" | replace "-" "_"}}`:           "did you mean replaceAll",
-		`{{range ("a,b" | split ",")}}{{end}}`:  "did you mean splitList",
+		`{{"a-b" | replace "-" "_"}}`:           "takes no pipe: use replaceAll",
+		`{{range ("a,b" | split ",")}}{{end}}`:  "takes no pipe: use splitList",
 	} {
 		_, err := execute(text)
 		assert.T(t, err != nil && strings.Contains(err.Error(), says), text, err)

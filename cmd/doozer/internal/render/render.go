@@ -30,7 +30,8 @@ func Parse(name, text string, files *Files) (*Template, error) {
 	parsed, err := template.New(name).Option("missingkey=error").
 		Funcs(nulls.trace(templateFunctions(files))).Funcs(nulls.trace(nulls.printFunctions())).
 		Funcs(template.FuncMap{
-			outputFunction: nulls.checkOutput, optionalFunction: withOptionalKey, conditionFunction: files.checkCondition,
+			outputFunction: nulls.checkOutput, optionalFunction: withOptionalKey, conditionFunction: checkCondition,
+			stringFunction: toString,
 		}).Parse(text)
 	if err != nil {
 		return nil, validate.Error(strings.Join(append([]string{err.Error()}, explainUnknownFunctions(text)...), "; "))
@@ -40,13 +41,13 @@ func Parse(name, text string, files *Files) (*Template, error) {
 		trees = append(trees, t.Tree)
 	}
 
-	if err := checkArgumentOrder(trees); err != nil { // before the trees are rewritten, because the error quotes them
+	if err := checkPipelines(trees); err != nil { // before the trees are rewritten, because the error quotes them
 		return nil, err
 	}
 	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
 		rewriteDefaults(pipe)
 	}
-	addConditionChecks(trees)
+	rewriteForYAML(trees)
 	addGuards(trees)
 	return &Template{parsed: parsed, nulls: nulls, files: files}, nil
 }
@@ -57,7 +58,7 @@ func Parse(name, text string, files *Files) (*Template, error) {
 func (t *Template) Execute(load func() error) ([]byte, error) {
 	for {
 		*t.nulls = nullGuard{fromNull: make(map[string]bool)}
-		t.files.execution = execution{maybeDirs: make(map[string]bool), unquoted: make(unquotedTexts)}
+		t.files.execution = execution{maybeDirs: make(map[string]bool), maybeFiles: make(map[string]bool)}
 		var text bytes.Buffer
 		err := t.parsed.Execute(&text, nil)
 		switch {

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"fmt"
 	"math"
 	"path"
 	"slices"
@@ -55,9 +54,6 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 	}
 
 	files, err := l.getFiles(dir + "/*")
-	if err == nil && len(files) == 0 {
-		err = l.checkNoQuery(service)
-	}
 	for _, f := range files {
 		in, err := services.ParseInstance(l.Value(f.Path))
 		if err != nil {
@@ -74,21 +70,6 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 		})
 	}
 	return markStandbys(list), err
-}
-
-// checkNoQuery returns an error if the name of an empty service is a DNS name, or another tool's query,
-// for a service that has instances. If that one is empty too, the empty list is right in either case.
-func (l *Files) checkNoQuery(service string) error {
-	name, call := parseServiceQuery(service)
-	meant, err := validate.Glob(services.DefaultDir + "/" + name + "/*")
-	if err != nil { // there is no such name
-		return nil
-	}
-	if err := l.need(meant.String()); err != nil || len(l.matchFiles(meant)) == 0 {
-		return err
-	}
-	return fmt.Errorf("service %q is empty, but %q is not: did you mean %s? If not, write service %q",
-		service, name, call, services.DefaultDir+"/"+service)
 }
 
 // selectByTag returns the instances that have a tag, or those that lack it. Like DNS, it ignores case.

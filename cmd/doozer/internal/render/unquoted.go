@@ -1,11 +1,10 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"text/template/parse"
-	"unsafe"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -14,60 +13,95 @@ import (
 // YAML 1.1 and in Helm. So toYaml adds no quotes to a string that fromYaml has read without them, and a
 // template that uses such a "no" as a condition fails.
 
-// unquotedTexts has a private copy of each key and value that fromYaml has read without quotes. The
-// address of that copy distinguishes it from an equal string from elsewhere. A separate type would not
-// work: text/template accepts only a string as a key, or as the argument of a function such as upper.
-type unquotedTexts map[string]string
-
-// mark replaces each unquoted scalar of a YAML document by the copy of its text in u. The address of
-// that copy later shows that a string was unquoted.
-func (u unquotedTexts) mark(n *yaml.Node) {
-	if n.Kind == yaml.ScalarNode && n.Style == 0 && n.Value != "" {
-		if u[n.Value] == "" {
-			u[n.Value] = strings.Clone(n.Value)
-		}
-		n.Value = u[n.Value]
-	}
-	for _, child := range n.Content {
-		u.mark(child)
-	}
-}
-
-func (u unquotedTexts) isMarked(text string) bool {
-	private, ok := u[text]
-	return ok && unsafe.StringData(private) == unsafe.StringData(text)
-}
-
-// plainScalar is a text that toYaml writes without quotes.
-type plainScalar string
+// unquotedText is a string that fromYaml has read without quotes.
+type unquotedText string
 
 // MarshalYAML implements yaml.Marshaler.
-func (s plainScalar) MarshalYAML() (any, error) {
+func (s unquotedText) MarshalYAML() (any, error) {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: string(s)}, nil
 }
 
-// withPlainScalars returns a copy of parsed data in which each string that fromYaml has read without
-// quotes is a plainScalar, so that toYaml adds none.
-func (u unquotedTexts) withPlainScalars(v any) any {
-	switch v := v.(type) {
-	case string:
-		if u.isMarked(v) {
-			return plainScalar(v)
+// unquotedKeys is a mapping from fromYaml none of whose keys owes its type to quotes. The mapping has the type,
+// because text/template looks up only keys of the type string.
+type unquotedKeys map[string]any
+
+// MarshalYAML implements yaml.Marshaler.
+func (object unquotedKeys) MarshalYAML() (any, error) {
+	plain := make(map[unquotedText]any, len(object))
+	for key, value := range object {
+		plain[unquotedText(key)] = value
+	}
+	return plain, nil
+}
+
+// hasQuotedKey reports whether a mapping has a key that is a string only because of its quotes, such as "80" or
+// "on". That includes the keys that it merges from other mappings.
+func hasQuotedKey(n *yaml.Node) bool {
+	switch n.Kind {
+	case yaml.AliasNode:
+		return hasQuotedKey(n.Alias)
+	case yaml.SequenceNode:
+		return slices.ContainsFunc(n.Content, hasQuotedKey)
+	}
+	for entry := range slices.Chunk(n.Content, 2) {
+		key := cmp.Or(entry[0].Alias, entry[0])
+		if key.ShortTag() == "!!merge" && hasQuotedKey(entry[1]) || key.Style != 0 && needsQuotes(key.Value) {
+			return true
 		}
-	case []any:
-		list := make([]any, len(v))
-		for i, item := range v {
-			list[i] = u.withPlainScalars(item)
-		}
-		return list
-	case map[string]any:
-		object := make(map[any]any, len(v))
-		for key, field := range v {
-			object[u.withPlainScalars(key)] = u.withPlainScalars(field)
-		}
-		return object
+	}
+	return false
+}
+
+// needsQuotes reports whether toYaml prints a string in another way than an unquotedText.
+func needsQuotes(text string) bool {
+	asString, _ := formatYAML(text)
+	asUnquoted, _ := formatYAML(unquotedText(text))
+	return asString != asUnquoted
+}
+
+// stringFunction names the template function toString. text/template passes no unquotedText to a function that
+// takes a string, such as upper or index.
+const stringFunction = "string"
+
+// toString converts an unquotedText to a string, and returns other values unchanged.
+func toString(v any) any {
+	if text, ok := v.(unquotedText); ok {
+		return string(text)
 	}
 	return v
+}
+
+// rewriteForYAML adds the conversions and the checks of unquotedText to a template that uses fromYaml.
+func rewriteForYAML(trees []*parse.Tree) {
+	readsYAML := func(n *parse.IdentifierNode) bool { return n.Ident == "fromYaml" }
+	if slices.ContainsFunc(nodesOf[*parse.IdentifierNode](trees), readsYAML) {
+		addConversions(trees)
+		addConditionChecks(trees)
+	}
+}
+
+// addConversions passes the arguments of each function through toString, unless the function tests an argument,
+// returns one, or prints it as YAML.
+func addConversions(trees []*parse.Tree) {
+	keepTypes := []string{"and", "or", "not", "default", optionalFunction, "toYaml"}
+	for _, pipe := range nodesOf[*parse.PipeNode](trees) {
+		var cmds []*parse.CommandNode
+		for i, cmd := range pipe.Cmds {
+			if name, isCall := cmd.Args[0].(*parse.IdentifierNode); isCall && !slices.Contains(keepTypes, name.Ident) {
+				if i > 0 {
+					cmds = append(cmds, newCall(cmd.Pos, stringFunction))
+				}
+				for j, arg := range cmd.Args {
+					switch arg.(type) {
+					case *parse.DotNode, *parse.FieldNode, *parse.VariableNode, *parse.ChainNode, *parse.PipeNode:
+						cmd.Args[j] = inBrackets(newCall(arg.Position(), stringFunction, arg))
+					}
+				}
+			}
+			cmds = append(cmds, cmd)
+		}
+		pipe.Cmds = cmds
+	}
 }
 
 // conditionFunction names the template function that is inserted into conditions, to refuse an
@@ -75,13 +109,11 @@ func (u unquotedTexts) withPlainScalars(v any) any {
 const conditionFunction = "condition"
 
 // checkCondition returns the value of a condition, or an error if that is true here and false in YAML 1.1.
-func (l *Files) checkCondition(place string, v any) (any, error) {
-	switch text, _ := v.(string); text {
+func checkCondition(place string, v any) (any, error) {
+	switch text, _ := v.(unquotedText); text {
 	case "n", "N", "no", "No", "NO", "off", "Off", "OFF":
-		if l.unquoted.isMarked(text) {
-			return nil, fmt.Errorf("%s: the unquoted YAML value %s is a string here, but false in Helm: "+
-				"write false in the file, or add quotes", place, text)
-		}
+		return nil, fmt.Errorf("%s: the unquoted YAML value %s is a string here, but false in Helm: "+
+			"write false in the file, or add quotes", place, text)
 	}
 	return v, nil
 }
@@ -92,14 +124,10 @@ func usesValue(n *parse.WithNode) bool {
 	return len(n.Pipe.Decl) > 0 || len(nodesOf[*parse.DotNode]([]*parse.Tree{{Root: n.List}})) > 0
 }
 
-// addConditionChecks rewrites a template that uses fromYaml, so that it fails if a condition tests an
+// addConditionChecks rewrites a template, so that it fails if a condition tests an
 // unquoted YAML word such as "no". The functions "or" and "default" need no check, since they return a
 // true value unchanged.
 func addConditionChecks(trees []*parse.Tree) {
-	readsYAML := func(n *parse.IdentifierNode) bool { return n.Ident == "fromYaml" }
-	if !slices.ContainsFunc(nodesOf[*parse.IdentifierNode](trees), readsYAML) {
-		return
-	}
 	check := func(tested parse.Node, args ...parse.Node) *parse.CommandNode {
 		at := tested.Position()
 		place, _ := trees[0].ErrorContext(tested)

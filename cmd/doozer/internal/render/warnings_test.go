@@ -24,20 +24,13 @@ func TestLikelyMistakesFail(t *testing.T) {
 		`{{not .debug}}`:                                     "YAML value no",
 		`{{.debug | not}}`:                                   "YAML value no",
 
-		`{{$s | contains "a"}}`:              `did you mean hasText "a"?`,
-		`{{$s | contains .land}}`:            `hasText .land?`,
-		`{{contains "a" (trim $s)}}`:         `hasText "a" (trim $s)?`,
-		`{{contains "a" "a-b"}}`:             `hasText "a" "a-b"?`,
-		`{{replace "-" "_" $s}}`:             `replaceAll "-" "_" $s?`,
-		`{{replace "a" .land $s}}`:           `replaceAll "a" .land $s?`,
-		`{{$s | replace "--" "-"}}`:          `replaceAll "--" "-"?`,
-		`{{range split "-" $s}}{{.}}{{end}}`: `splitList "-" $s?`,
-		`{{$s | split "::"}}`:                `splitList "::"?`,
-		`{{hasPrefix $s "a"}}`:               `hasPrefix "a" $s?`,
+		`{{if index . "debug"}}x{{end}}`: "YAML value no",
 
-		`{{service "canary.web"}}`: `did you mean service "web" | withTag "canary"?`,
-		`{{service "web@dc1"}}`:    `did you mean service "web"?`,
-		`{{service "web.doozer"}}`: `did you mean service "web"?`,
+		`{{$s | contains .land}}`:   "use hasText",
+		`{{$s | replace "--" "-"}}`: "use replaceAll",
+		`{{$s | split "::"}}`:       "use splitList",
+		`{{ls "/app" | join ","}}`:  "use joinList",
+		`{{join "," (ls "/app")}}`:  "wrong type",
 	} {
 		tmpl, err := Parse("t", withWords(text), sampleFiles())
 		if err == nil {
@@ -54,11 +47,12 @@ func TestRightTextsWarnAtMostOnce(t *testing.T) {
 		{`{{and 0 .missing 1}} {{not nil}} {{if index . "missing"}}x{{end}}`, "0 true ", ""},
 
 		{`{{contains $s "a"}} {{contains "a-b,c" $s}} {{split $s "-"}} {{split "a-b" "-"}}`, "true true [a b] [a b]", ""},
-		{`{{replace $s "-" "_"}} {{replace "//HOST" "HOST" $s}} {{"c" | replace $s "b"}}`, "a_b //a-b a-c", ""},
+		{`{{replace $s "-" "_"}} {{replace "//HOST" "HOST" $s}} {{$s | replaceAll "b" "c"}}`, "a_b //a-b a-c", ""},
+		{`{{contains "xa-by" $s}} {{split "1a-b2" $s}} {{hasPrefix $s "a-b-c"}}`, "true [1 2] true", ""},
 		{`{{$a := "a"}}{{contains $a $s}} {{hasPrefix $s $a}}`, "false false", ""},
 
 		{`{{getvs "/app/db"}} {{getvs "/app/db/port"}} {{getvs "/app/d"}}`, "[5432 no] [5432] []", ""},
-		{`{{service "a.b"}} {{service "db"}} {{service "eu.db"}} {{service "/services/c.web"}}`, "[10.0.0.2:80] [] [] []", ""},
+		{`{{service "a.b"}} {{service "db"}} {{service "eu.web"}} {{service "/services/c.web"}}`, "[10.0.0.2:80] [] [] []", ""},
 		{`{{len (service "web")}} {{len (service "web")}}`, "2 2", "/services/web/c is left out"},
 
 		{`{{join (json "null") ","}}`, "", "a null or missing list"},

@@ -1,43 +1,37 @@
 package render
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/ha/doozer/internal/text/editcheck"
 )
 
-// parseYAML reads one YAML document into the same Go types as parseJSON. It records the scalars that had
-// no quotes in the map unquoted.
-func parseYAML(text string, unquoted unquotedTexts) (any, error) {
-	// The yaml library rejects the 1.2 directive, but can parse the document after it.
-	if rest, ok := strings.CutPrefix(text, "%YAML 1.2"); ok {
-		text = "%YAML 1.1" + rest
-	}
-	documents := yaml.NewDecoder(strings.NewReader(text))
-	var document yaml.Node
-	if err := documents.Decode(&document); errors.Is(err, io.EOF) {
-		return nil, nil
-	} else if err != nil {
+// parseYAML reads one YAML document. It returns the types of parseJSON, and those of unquoted.go.
+func parseYAML(text string) (any, error) {
+	var documents []*yaml.Node
+	err := editcheck.ReadYAML([]byte(text), func(document *yaml.Node) { documents = append(documents, document) })
+	switch {
+	case err != nil, len(documents) == 0:
 		return nil, err
-	}
-	if err := documents.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		return nil, cmp.Or(err, errors.New("the YAML text has several documents, but only one is allowed"))
+	case len(documents) > 1:
+		return nil, errors.New("the YAML text has several documents, but only one is allowed")
 	}
 
 	// Decode the whole document once, to reject cyclic or excessive aliases. The library detects them
 	// only within one Decode call, and yamlValue makes many calls.
-	if err := document.Decode(new(any)); err != nil {
+	if err := documents[0].Decode(new(any)); err != nil {
 		return nil, err
 	}
-	unquoted.mark(&document)
 	var v yamlValue
-	err := document.Decode(&v)
-	return withNumbers(v.data), err
+	err = documents[0].Decode(&v)
+	return v.data, err
 }
 
 // yamlValue decodes YAML so that numbers keep their digits, and keys and dates stay text.
@@ -61,7 +55,9 @@ func (v *yamlValue) UnmarshalYAML(n *yaml.Node) (err error) {
 		for key, field := range fields {
 			object[key] = field.orNull()
 		}
-		v.data = object
+		if v.data = object; !hasQuotedKey(n) {
+			v.data = unquotedKeys(object)
+		}
 	case yaml.SequenceNode:
 		var items []*yamlValue
 		err = n.Decode(&items)
@@ -82,42 +78,46 @@ func decodeScalar(n *yaml.Node) (v any, err error) {
 	case nil, bool:
 		return v, err
 	case int, int64, uint64, float64:
-		// Prefer the original spelling. Use the decimal form if that is invalid JSON, as for 0x1f.
-		for _, digits := range []string{n.Value, fmt.Sprint(v)} {
-			if json.Valid([]byte(digits)) {
-				return json.Number(digits), err
-			}
-		}
-		return v, err // infinity and NaN have no JSON form
+		return yamlNumber(n.Value, v), err
+	}
+	if n.Style == 0 {
+		return unquotedText(n.Value), err
 	}
 	return n.Value, err
 }
 
-// MarshalYAML implements yaml.Marshaler. For readers of YAML 1.1, an exponent needs a point and a
-// sign.
-func (n number) MarshalYAML() (any, error) {
-	digits, exponent, hasExponent := strings.Cut(strings.ToLower(n.String()), "e")
-	if hasExponent {
-		if !strings.Contains(digits, ".") {
-			digits += ".0"
-		}
-		if !strings.ContainsAny(exponent, "+-") {
-			exponent = "+" + exponent
-		}
-		digits += "e" + exponent
+// leadingZero matches an integer such as 0640, which is octal in YAML 1.1, and decimal in YAML 1.2.
+var leadingZero = regexp.MustCompile(`^[-+]?0[0-9_]+$`)
+
+// yamlNumber returns a number that keeps its text. value is the Go number that the library has read from it.
+//
+// JSON cannot spell 0x1F, 1_000 or +1, so toJson prints the same number in its own way. It prints digits with a
+// leading zero as a string, because readers disagree about their value.
+func yamlNumber(text string, value any) any {
+	digits := strings.TrimPrefix(strings.ReplaceAll(text, "_", ""), "+")
+	if !json.Valid([]byte(digits)) {
+		digits = fmt.Sprint(value)
 	}
-	return &yaml.Node{Kind: yaml.ScalarNode, Value: digits}, nil
+	s := spelling{value: newNumber(digits), text: text, json: digits, yaml: text}
+	switch {
+	case !json.Valid([]byte(digits)): // infinity and NaN have no JSON form
+		return value
+	case s.value.String() == text && s.value.inYAML() == text:
+		return s.value
+	case leadingZero.MatchString(text):
+		s.json = strconv.Quote(text)
+	}
+	return newSpelledNumber(s)
 }
 
 // formatYAML is like formatJSON, but returns YAML, also without a final line feed.
-func formatYAML(v any, unquoted unquotedTexts) (string, error) {
+func formatYAML(v any) (string, error) {
 	asJSON, err := formatJSON(v, "")
 	if err != nil {
 		return "", err
 	}
 	switch v.(type) {
-	case string, []any, map[string]any: // these have the types of parseJSON already
-		v = unquoted.withPlainScalars(v)
+	case string, []any, map[string]any, spelledNumber, unquotedText, unquotedKeys: // these can be encoded as they are
 	default:
 		if v, err = parseJSON(asJSON); err != nil {
 			return "", err

@@ -51,7 +51,7 @@ func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *subcmd.Invoca
 	for name, limit := range map[string]*time.Duration{
 		"closing": &p.Closing, "completion": &p.Completion, "node": &p.Node, "silence": &p.Silence,
 		"away": &p.Away, "quorum": &p.Quorum, "future": &p.Future, "quorumLimit": &p.QuorumLimit, "hook": &p.Hook,
-		"drain": &p.Drain,
+		"drain": &p.Drain, "retry": &p.Retry,
 	} {
 		if !slices.Contains(impatient, name) {
 			*limit = awaitLimit

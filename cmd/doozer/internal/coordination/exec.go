@@ -38,7 +38,8 @@ the command after each change. <dir>/db/host becomes DB_HOST.
 - doozer exits when the command does.
 - The command keeps its environment while the cluster is unreachable or the
   files are invalid: a zero byte, a duplicate variable, too much data, no files,
-  or a failed -check. At startup, invalid files are an error.
+  or a failed -check. At startup, invalid files are an error. Later, a failed
+  -check is repeated, with pauses that grow from 1 s to a minute.
 - -spread staggers the restarts of many instances. Choose a time much longer
   than a restart.
 - PATH, LD_*, DYLD_* and DOOZER_* are never set from files. Other variables can
@@ -72,6 +73,7 @@ type execution struct {
 	checks       checkList
 	checkTimeout time.Duration
 	spread       time.Duration
+	recheck      time.Duration // the pause before the -check of the current files is repeated; 0 unless it has failed
 }
 
 func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -147,7 +149,10 @@ func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (en
 	err = x.checks.forEach(func(i int) error {
 		return x.inv.RunHook(ctx, hook, func(ctx context.Context) error { return x.runCheck(ctx, x.checks[i].value, env) })
 	})
-	return env, err
+	if err != nil {
+		return env, checkError{err}
+	}
+	return env, nil
 }
 
 // runCheck runs the command of -check in an environment.
@@ -272,12 +277,12 @@ func (x *execution) nextEnviron(ctx context.Context) (next environment, err erro
 	return next, nil
 }
 
-// awaitValid waits for a change after which the files make a valid environment. It prints why other
-// states are invalid, or why the mirror has failed. It takes two contexts: waiting ends the wait, and
+// awaitValid waits until the files make a valid environment, after a change or a repeated -check. It prints why
+// other states are invalid, or why the mirror has failed. It takes two contexts: waiting ends the wait, and
 // is the only cause of an error, and ctx ends a running -check.
 func (x *execution) awaitValid(ctx, waiting context.Context) (environment, error) {
 	for waiting.Err() == nil {
-		err := x.live.Next(waiting)
+		paused, err := awaitChangeOrRetry(waiting, x.live, x.recheck)
 		if err != nil && waiting.Err() == nil {
 			x.reportKept(ctx, err) // with -local, the only connection is lost
 			<-waiting.Done()
@@ -286,6 +291,9 @@ func (x *execution) awaitValid(ctx, waiting context.Context) (environment, error
 			return environment{}, err
 		}
 		next, err := x.liveEnviron(ctx)
+		if x.recheck = 0; errors.As(err, new(checkError)) {
+			x.recheck = x.source.longerPause(paused)
+		}
 		if err == nil {
 			return next, nil
 		}

@@ -33,8 +33,41 @@ type fileSource struct {
 // roomPause is the time between two attempts to get a watch at nodes that are full or too old.
 const roomPause = time.Second
 
+// standardOutput is the argument that stands for standard output in place of a file.
+const standardOutput = "-"
+
+// maxRetryPause is the longest pause before a failed step is repeated.
+const maxRetryPause = time.Minute
+
+// checkError is the error of a -check.
+type checkError struct{ error }
+
+func (e checkError) Unwrap() error { return e.error }
+
+// longerPause returns the pause before the next attempt of a failed step. last is the pause before the failed
+// attempt, or 0 if that was the first one.
+func (s *fileSource) longerPause(last time.Duration) time.Duration {
+	return max(s.inv.Timeouts.Retry, min(2*last, maxRetryPause))
+}
+
+// awaitChangeOrRetry is files.Next, but also returns after a pause, unless that is 0. It returns the pause if
+// that has passed, and 0 after a change.
+func awaitChangeOrRetry(ctx context.Context, files *render.Files, pause time.Duration) (time.Duration, error) {
+	if pause == 0 {
+		return 0, files.Next(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	err := files.Next(limited)
+	if errors.Is(err, context.DeadlineExceeded) && limited.Err() != nil && ctx.Err() == nil {
+		return pause, nil
+	}
+	return 0, err
+}
+
 const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
-  cluster is down. For invalid files, see "doozer help doc/mirrors.md".
+  cluster is down. Files that fail -check then count as invalid until they
+  change: see "doozer help doc/mirrors.md".
 `
 
 // addSavedFlags adds the flags for a saved copy.
@@ -42,6 +75,8 @@ func (s *fileSource) addSavedFlags(fs *flag.FlagSet) {
 	fs.Func("saved", "keep a copy in this `file`, to start while the cluster is down", func(name string) error {
 		if s.saved.File = name; name == "" {
 			return errors.New("the file name is empty")
+		} else if name == standardOutput {
+			return errors.New("the copy has to be a file, since doozer reads it again")
 		}
 		return nil
 	})

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -18,12 +20,13 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
 // TemplateVerb is "doozer template".
 var TemplateVerb = subcmd.Verb{
-	Name: "template", Args: "<template> <file>", Min: 2, Max: 2,
+	Name: "template", Args: "<template> <file|->", Min: 2, Max: 2,
 	CleansUpOnSignal: true, Connects: true, SurvivesOutage: true,
 	Brief: "render a template on each change",
 	Help:  templateHelp,
@@ -44,7 +47,7 @@ var TemplateVerb = subcmd.Verb{
 }
 
 const templateHelp = `Renders a Go text/template to a file, and again whenever a file that it reads
-changes. Functions:
+changes. The file - means standard output. Functions:
 
   getv "/a"          the value of a file; getv "/a" "x": "x" if it is not there
   get "/a"           the file: .Path .Value .Rev
@@ -59,13 +62,13 @@ changes. Functions:
                      .Priority .Tags, and .Standby if a better one is listed
   withTag "eu"       selects instances: service "web" | withTag "eu";
                      withoutTag selects the others. Both ignore case
-  json .Value        JSON as data, for . and index; its numbers keep their
-                     digits, and compare with others by value
+  json .Value        JSON as data, for . and index; it may have comments. Its
+                     numbers keep their digits, and compare with others by value
   env "HOME"         the environment
   base dir trim upper lower
 
-The next functions take the text first, and refuse a call in Sprig's order. In a
-pipeline, use the form on the right:
+The next functions take the text first, unlike in Sprig, so they take no pipe.
+In a pipeline, use the form on the right:
 
   replace .Value "-" "_"     .Value | replaceAll "-" "_"
   split .Value ","           .Value | splitList ","
@@ -101,11 +104,14 @@ For example:
 - Printing a JSON null is an error. Give it a default. Joining one warns.
 - In YAML, no and off are texts, and a condition fails if they have no
   quotes. toYaml adds no quotes to what fromYaml has read without them.
+- YAML's 0640 prints as 0640, counts as octal, and is a string for toJson.
+  0x1F, 1_000 and +1 keep their digits too, but toJson prints 31, 1000 and 1.
 - When the text changes, each -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.
-- A failed step is retried at the next change. With -once, doozer exits with the
-  step's status. A new run does not repeat a failed -reload.
+- A failed -check, write or -reload is repeated, with pauses that grow from 1 s
+  to a minute. With -once, doozer exits with the step's status. A new run does
+  not repeat a failed -reload.
 - Changes wait for -check and -reload. A step that reaches its timeout is
   stopped, and fails with status 124.
 - If another user reads the file, set -mode 644 or 640.
@@ -116,7 +122,8 @@ For example:
 type rendering struct {
 	inv           *subcmd.Invocation
 	template      *render.Template
-	name          string // the path of the output file
+	name          string // the path of the output file, or standardOutput
+	target        string // name with symbolic links resolved, at the latest write
 	glob          string
 	source        fileSource
 	checks        checkList
@@ -125,7 +132,8 @@ type rendering struct {
 	reloadTimeout time.Duration
 	mode          cli.FileMode
 	live          *render.Files
-	owed          bool // the file was replaced, and reload has not succeeded since
+	owed          bool    // the file was replaced, and reload has not succeeded since
+	printed       *string // the latest text on standard output, or nil
 }
 
 func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -135,11 +143,9 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	if err != nil {
 		return err
 	}
-	// An error of Stat is ignored here, since writing the file reports a bad name.
-	if to, err := os.Stat(r.name); err == nil && os.SameFile(from, to) {
-		return cli.Usagef("%s and %s are the same file: the template would be lost", source, r.name)
+	if err := r.checkOutput(source, from); err != nil {
+		return err
 	}
-
 	if err := r.checkSaved(source); err != nil {
 		return err
 	}
@@ -162,18 +168,21 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	}
 	defer r.live.Close()
 
-	for {
-		err := r.renderAndReload(ctx)
+	for paused := time.Duration(0); ; {
+		mayPass, err := r.renderAndReload(ctx)
 		if ctx.Err() != nil {
 			return inv.OrInterrupted(subcmd.InterruptionError(ctx))
 		}
 		if r.source.once {
 			return err
 		}
-		if err != nil {
+		var pause time.Duration
+		if mayPass {
+			pause = r.reportRetry(ctx, err, paused)
+		} else if err != nil {
 			r.inv.Report("%s", cli.OneLine(err))
 		}
-		if err = r.live.Next(ctx); r.live.MayLoadAgain(err) {
+		if paused, err = awaitChangeOrRetry(ctx, r.live, pause); r.live.MayLoadAgain(err) {
 			err = r.source.load(ctx, r.live)
 		}
 		if err != nil {
@@ -182,28 +191,69 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 	}
 }
 
+// checkOutput returns an error if the output would replace the template, or if a flag needs a file and the
+// output is none.
+func (r *rendering) checkOutput(template string, info fs.FileInfo) error {
+	if r.name == standardOutput {
+		if r.reload != "" || len(r.checks) > 0 || r.mode.Asked != 0 {
+			return subcmd.UsageError("-check, -reload and -mode need a file, and - means standard output")
+		}
+		return nil
+	}
+	// An error of Stat is ignored here, since writing the file reports a bad name.
+	if to, err := os.Stat(r.name); err == nil && os.SameFile(info, to) {
+		return cli.Usagef("%s and %s are the same file: the template would be lost", template, r.name)
+	}
+	return nil
+}
+
+// reportRetry reports the failure of a step, and returns the pause before its next attempt. last is the pause
+// before the failed attempt.
+func (r *rendering) reportRetry(ctx context.Context, err error, last time.Duration) time.Duration {
+	pause := r.source.longerPause(last)
+	if ctx.Err() == nil {
+		r.inv.Report("%s; trying again in %v", cli.OneLine(err), pause)
+	}
+	return pause
+}
+
 // followSaved renders the template when -saved keeps a copy of the files on the local disk. It renders
 // inside the mirror's validation callback, so that only states that yield a valid output file are saved.
 // A failed -reload does not reject a state: the server to reload may just be down.
 func (r *rendering) followSaved(ctx context.Context) error {
+	var mu sync.Mutex // held during a step; guards r and reloadErr
 	var isRendered bool
 	var reloadErr error
+	reloadFailed := make(chan struct{}, 1)
 	s := &r.source
 	s.inv, s.saved.AwaitValid, s.outageOnly = r.inv, !s.once, s.once
 	s.accept = func(ctx context.Context, v *client.View) error {
+		mu.Lock()
+		defer mu.Unlock()
 		if s.once && isRendered {
 			return errors.New("later changes are ignored: with -once, the template is rendered only once")
 		}
 		r.live.TakeView(v)
-		name, err := r.renderFile(ctx)
-		if err == nil {
-			isRendered, reloadErr = true, r.reloadIfOwed(ctx, name)
+		if err := r.renderForCopy(ctx); err != nil {
+			return err
 		}
-		failure := cmp.Or(err, reloadErr)
-		if failure != nil && !s.once && ctx.Err() == nil {
-			r.inv.Report("%s", cli.OneLine(failure))
+		if isRendered, reloadErr = true, r.reloadIfOwed(ctx); reloadErr != nil && len(reloadFailed) == 0 {
+			reloadFailed <- struct{}{}
 		}
-		return err
+		return nil
+	}
+	// retryReload repeats a failed -reload until it succeeds, while the mirror renders later changes.
+	retryReload := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		for pause := time.Duration(0); reloadErr != nil && ctx.Err() == nil; {
+			pause = r.reportRetry(ctx, reloadErr, pause)
+			mu.Unlock()
+			isDue := wait.Sleep(ctx, pause)
+			if mu.Lock(); isDue {
+				reloadErr = r.reloadIfOwed(ctx)
+			}
+		}
 	}
 
 	m, err := s.mirror(ctx, r.glob)
@@ -213,7 +263,9 @@ func (r *rendering) followSaved(ctx context.Context) error {
 		m.Close()
 		err = reloadErr
 	default:
-		<-ctx.Done()
+		for wait.ForChange(ctx, reloadFailed, 0) {
+			retryReload()
+		}
 		m.Close()
 		err = ctx.Err()
 	}
@@ -222,6 +274,24 @@ func (r *rendering) followSaved(ctx context.Context) error {
 		err = subcmd.InterruptionError(ctx)
 	}
 	return r.inv.OrInterrupted(err)
+}
+
+// renderForCopy renders and writes the text, and returns an error if the files are not fit for the saved copy. A
+// failed write says nothing about the files, so it is repeated until it succeeds, except with -once.
+func (r *rendering) renderForCopy(ctx context.Context) error {
+	text, err := r.renderText(ctx)
+	for pause := time.Duration(0); err == nil; {
+		if err = r.writeText(ctx, text); err == nil || r.source.once || errors.As(err, new(checkError)) {
+			break
+		}
+		pause = r.reportRetry(ctx, err, pause)
+		wait.Sleep(ctx, pause)
+		err = ctx.Err()
+	}
+	if err != nil && !r.source.once && ctx.Err() == nil {
+		r.inv.Report("%s", cli.OneLine(err))
+	}
+	return err
 }
 
 // checkSaved returns an error if -saved lacks -glob, or would overwrite the template or its result.
@@ -252,35 +322,49 @@ func isSamePlace(a, b string) bool {
 }
 
 // renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
-// command of -reload. It also repeats a -reload that has failed earlier.
-func (r *rendering) renderAndReload(ctx context.Context) error {
-	name, err := r.renderFile(ctx)
+// command of -reload. It also repeats a -reload that has failed earlier. mayPass is true for an error that can
+// go away while the files and the user's permissions stay the same.
+func (r *rendering) renderAndReload(ctx context.Context) (mayPass bool, _ error) {
+	text, err := r.renderText(ctx)
+	if err != nil {
+		return !errors.As(err, new(validate.Error)) && !errors.Is(err, client.ErrPermission), err
+	}
+	if err = r.writeText(ctx, text); err == nil {
+		err = r.reloadIfOwed(ctx)
+	}
+	return err != nil, err
+}
+
+// writeText replaces the output file, or prints the text, if the text has changed.
+func (r *rendering) writeText(ctx context.Context, text []byte) error {
+	if r.name == standardOutput {
+		return r.printText(string(text))
+	}
+	name, err := localfile.ResolveLinks(r.name)
 	if err != nil {
 		return err
 	}
-	return r.reloadIfOwed(ctx, name)
-}
-
-// renderFile renders the template, and replaces the output file if its text has changed. It returns that
-// file's path with symbolic links resolved.
-func (r *rendering) renderFile(ctx context.Context) (string, error) {
-	text, err := r.renderText(ctx)
-	if err != nil {
-		return "", err
-	}
-
-	name, err := localfile.ResolveLinks(r.name)
-	if err != nil {
-		return "", err
-	}
+	r.target = name
 
 	old, err := os.ReadFile(name)
 	if err == nil && bytes.Equal(old, text) {
-		return name, r.mode.Apply(name)
+		return r.mode.Apply(name)
 	}
 	err = r.replaceTarget(ctx, name, text)
 	r.owed = r.owed || err == nil
-	return name, err
+	return err
+}
+
+// printText writes a text to standard output, unless it is the text that was printed last.
+func (r *rendering) printText(text string) error {
+	if r.printed != nil && *r.printed == text {
+		return nil
+	}
+	_, err := io.WriteString(r.inv.Out, text)
+	if err = cmp.Or(err, r.inv.Out.Flush()); err == nil {
+		r.printed = &text
+	}
+	return err
 }
 
 // renderText executes the template. It returns an error if the result is incomplete because the user may
@@ -305,11 +389,11 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	return text, err
 }
 
-func (r *rendering) reloadIfOwed(ctx context.Context, name string) error {
+func (r *rendering) reloadIfOwed(ctx context.Context) error {
 	if !r.owed {
 		return nil
 	}
-	err := r.runShell(ctx, subcmd.Hook{Flag: "-reload", Limit: r.reloadTimeout}, r.reload, name)
+	err := r.runShell(ctx, subcmd.Hook{Flag: "-reload", Limit: r.reloadTimeout}, r.reload, r.target)
 	r.owed = err != nil
 	return err
 }
@@ -324,7 +408,10 @@ func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte)
 	if len(r.checks) > 0 {
 		check = func(staged string) error {
 			hook := subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}
-			return r.checks.forEach(func(i int) error { return r.runShell(ctx, hook, r.checks[i].value, staged) })
+			if err := r.checks.forEach(func(i int) error { return r.runShell(ctx, hook, r.checks[i].value, staged) }); err != nil {
+				return checkError{err}
+			}
+			return nil
 		}
 	}
 	err = localfile.Replace(name, r.mode, text, check)

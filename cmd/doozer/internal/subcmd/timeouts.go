@@ -20,6 +20,9 @@ type Timeouts struct {
 	Drain     time.Duration
 	Keepalive time.Duration // the setting for the client's liveness checks of its node: see client.Config.Keepalive
 
+	// Retry is the pause before template and exec first repeat a step that has failed.
+	Retry time.Duration
+
 	// Silence is how long a node may go without hearing from a quorum before status shows it as not
 	// writable. A healthy node hears from the others many times a second.
 	Silence time.Duration
@@ -45,6 +48,7 @@ func DefaultTimeouts() Timeouts {
 		Node:        2 * time.Second,
 		Drain:       15 * time.Second,
 		Keepalive:   client.DefaultKeepalive,
+		Retry:       time.Second,
 		Silence:     time.Second,
 		Away:        2 * time.Second,
 		Quorum:      time.Second,

@@ -226,3 +226,13 @@ func TestTerminalHidesCtl(t *testing.T) {
 		_ = cmd.Wait()
 	}
 }
+
+// A log gets only the paths of an import, but a person sees the values.
+func TestTerminalShowsValuesOfImport(t *testing.T) {
+	source := t.TempDir()
+	assert.Equal(t, nil, os.WriteFile(source+"/key", []byte("hunter2\n"), 0o600))
+	cmd := exec.Command("doozer", "-a", testnode.MustServe(t), "import", "-delete", source, "/keys")
+	said, _ := io.ReadAll(startOnTerminal(t, cmd)) // ends with an error when the terminal has no process
+	assert.Equal(t, nil, cmd.Wait(), string(said))
+	assert.T(t, strings.Contains(string(said), "+hunter2"), string(said))
+}

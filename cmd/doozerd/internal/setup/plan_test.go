@@ -517,3 +517,24 @@ func TestQuotesInBackupFlags(t *testing.T) {
 	assert.Equal(t, []string{"-report", "/ctl/backup/a", "-x=b -report $1", "-y", "it's", "-z", ""}, p.BackupArgs())
 	assert.Equal(t, "/ctl/backup/a", p.ReportPath())
 }
+
+// An empty value is probably a variable that was not set, so it turns off no protection.
+func TestEmptySettings(t *testing.T) {
+	text := newText(t)
+	refuses(t, newMachine(t, "db1"), text+"bootstrap-once =\n", "", "-bootstrap-once: the value is empty")
+	for _, line := range []string{"bootstrap-once = false\n", "loglevel =\n"} {
+		install(t, newMachine(t, "db1"), text+line, Request{})
+	}
+}
+
+// open-reads needs -force only at a node that has a secret for reads.
+func TestJoinWithOpenReads(t *testing.T) {
+	closed, m := newText(t), newMachine(t, "db1")
+	install(t, m, closed, Request{})
+	refuses(t, m, closed+"open-reads = true\n", "", "would turn off authentication")
+	install(t, m, closed+"open-reads = true\n", Request{Force: true})
+
+	open, m := edit(closed, secretenv.ROVariable+"=", "open = reads\n# "), newMachine(t, "db1")
+	install(t, m, open, Request{})
+	install(t, m, open+"open-reads = true\n", Request{})
+}

@@ -46,7 +46,7 @@ func printPath(args []string, stdout io.Writer) error {
 
 const aboutPath = `Prints a key's path for "doozer get", or a prefix's glob for permissions:
 
-    doozer user add web write "$(doozer-etcd path -prefix /app/web/)"
+    doozer user add web write "$(doozer-etcd path -prefix /app/web/)" -save web
 `
 
 // pathFlags returns the help entries for the named flags of the verb path.

@@ -70,7 +70,7 @@ func (p *page) prompted(t *testing.T) (lines []string) {
 	return lines
 }
 
-var typed = regexp.MustCompile(`^    (\./bin/|doozer|openssl |[A-Z]+=|sleep |kill |rm |wait |while |export |printf )`)
+var typed = regexp.MustCompile(`^    (\./bin/|doozer|test |[A-Z]+=|sleep |kill |rm |wait |while |export |printf )`)
 
 // typist is a shell into which commands are typed. It replaces the addresses on the page by free
 // ones. The nodes that it starts end with the test.

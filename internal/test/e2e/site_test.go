@@ -48,7 +48,8 @@ func startSite(t *testing.T) *site {
 		Settings: []string{printed.Block(t, "services.md", "dns-user =")},
 		Rights:   []string{"read /services/web/**", "write /app/**"},
 	})}
-	login, errs, _ := runs(t, s.Admin.Env(), "", "sh", "-c", printed.Block(t, "services.md", "user add"))
+	login, errs, _ := runs(t, s.Admin.Env(), "", "sh", "-c",
+		printed.Block(t, "services.md", "user add", " -save discovery.client", ""))
 	_, err := fmt.Sscanf(login, "discovery:%s", &s.secret)
 	assert.Equal(t, nil, err, errs)
 	s.admin, err = s.Admin.Dial(timed(t))

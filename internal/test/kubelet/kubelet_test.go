@@ -55,7 +55,7 @@ func TestKubelet(t *testing.T) {
 // The released chart upgrades with its values and Secrets. Then the certificate is replaced.
 func testUpgrade(r release) {
 	r.run(`cd "$DIR/released"; ` +
-		r.printed("helm install", "registry.example/doozer", values+",image.tag=released,settings.hist=5000"))
+		r.printed("upgrade --install", "registry.example/doozer", values+",image.tag=released,settings.hist=5000"))
 	r.run(r.printed("user add"))
 	const secrets = "kubectl get secret doozer doozer-tls -o jsonpath={..data} | sha256sum"
 	before := r.run(secrets)
@@ -212,7 +212,7 @@ func testRestore(r release) {
 
 // Two of three volumes are lost. The survivor compares itself with the backup, and continues.
 func testForcedQuorum(r release) {
-	r.run(r.printed("helm install", "registry.example/doozer", values+",backup.enabled=true"))
+	r.run(r.printed("upgrade --install", "registry.example/doozer", values+",backup.enabled=true"))
 	r.awaitRunning("doozer-backup-0")
 	r.awaitInBackup("/web/kept")
 	// If one pod returned while the other one still drains, the cluster would keep its quorum.
@@ -265,7 +265,7 @@ func testEtcdCA(r release) {
 	const certificate = " --cert=kube.pem --key=kube.key"
 	r.refuses(put, "user name is empty")
 	r.refuses(put+certificate, "permission denied")
-	r.run(inPod + printed.Block(r.t, "etcd.md", "user add kube-apiserver"))
+	r.run(inPod + printed.Block(r.t, "etcd.md", "user add kube-apiserver", " -save kube.client", ""))
 	r.await(put+certificate, "OK") // another node may not have applied the user yet
 }
 

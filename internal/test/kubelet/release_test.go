@@ -60,7 +60,7 @@ func (r release) printed(marker string, replacements ...string) string {
 // install installs the chart, and creates the programs' user.
 func (r release) install() {
 	r.t.Helper()
-	r.run(r.printed("helm install", "registry.example/doozer", values))
+	r.run(r.printed("upgrade --install", "registry.example/doozer", values))
 	r.run(r.printed("user add"))
 }
 

@@ -94,7 +94,7 @@ func TestRecords(t *testing.T) {
 // printedSettings creates the manual's user, and returns the manual's settings for the plugin.
 func printedSettings(t *testing.T, cluster *testcluster.Cluster) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", printed.Block(t, "etcd.md", "user add coredns"))
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", printed.Block(t, "etcd.md", "user add coredns", " -save coredns.client", ""))
 	cmd.Env, cmd.Stderr = append(os.Environ(), cluster.Admin.Env()...), t.Output()
 	login, err := cmd.Output()
 	assert.Equal(t, nil, err)

@@ -101,7 +101,7 @@ func startHosts(t *testing.T, doozer *testcluster.Cluster) *rig {
 	assert.Equal(t, nil, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	assert.Equal(t, nil, os.Chmod(dir, 0o711))
-	login := runScript(t, printed.Block(t, guide, "user add patroni"), doozer.Admin.Env()...)
+	login := runScript(t, printed.Block(t, guide, "user add patroni", " -save patroni.client", ""), doozer.Admin.Env()...)
 	secret := strings.TrimSpace(strings.TrimPrefix(login, "patroni:"))
 	r := new(rig)
 	for i := range 3 {

@@ -110,7 +110,7 @@ func (a *applier) apply(entries []consensus.Entry, to int64) ([]int32, []consens
 			a.applyBatch(e.Seqn)
 			a.readRecovery()
 		}
-		if changesUsers {
+		if changesUsers || mentions(a.paths, ctl.HadUsers) {
 			a.changeUsers(rights.ChangedBy(e.Value), func() { a.applyBatch(e.Seqn) })
 		}
 		if isAudited {

@@ -28,6 +28,7 @@ type gate int
 
 const (
 	gateID        gate = iota // checks that the write's id is fresh, and was not applied before
+	gateHadUsers              // adds the step that keeps reads closed after the last user
 	gateRights                // checks the user's permissions
 	gateValues                // validates the values of files in /ctl
 	gateLostRevs              // refuses conditions on revisions that a recovery has lost
@@ -50,6 +51,8 @@ func (n *node) passGate(g gate, p *api.Proposal) error {
 	switch g {
 	case gateID:
 		return n.checkID(p)
+	case gateHadUsers:
+		return addHadUsers(n.st.View(), p)
 	case gateRights:
 		return p.Guarded.Decide(n.st.View(), p.Mutation)
 	case gateValues:

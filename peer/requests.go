@@ -16,7 +16,7 @@ import (
 
 // Write proposes a mutation, and waits until it is applied here. It returns the revision.
 func (n *node) Write(ctx context.Context, mutation []byte) (rev int64, err error) {
-	return n.writeFrom(ctx, gateRights, mutation, store.WriteID{})
+	return n.writeFrom(ctx, gateHadUsers, mutation, store.WriteID{})
 }
 
 // writeFrom is like Write, but skips the gates before first.

@@ -196,11 +196,11 @@ func (c *conn) CompleteTimed(tag uint64, seqn int64, err error, now time.Time, t
 	return false
 }
 
-// errorOfVerb removes the number of a step from the error of a verb for which the server has built the
+// errorOfVerb removes the number of a step from the error of a verb for which the node has built the
 // steps.
 func errorOfVerb(verb proto.Request_Verb, err error) error {
 	switch verb {
-	case proto.Request_CHECKIN, proto.Request_DEL:
+	case proto.Request_CHECKIN, proto.Request_DEL, proto.Request_SET:
 		return api.WithoutStep(err)
 	case proto.Request_ESET:
 		return api.EphemeralError(err, 0)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -181,9 +180,11 @@ func (v *clusterFileVerb) checkSecrets(ctx context.Context, addrs []string) erro
 			if err != nil {
 				return err
 			}
-			hasUsers = hasUsers || !rights.IsGroup(path.Base(f.Path))
+			hasUsers = hasUsers || rights.IsFileOfUser(f.Path)
 		}
-		return nil
+		_, rev, err := c.Get(ctx, ctl.HadUsers, client.Local())
+		hasUsers = hasUsers || rev > 0
+		return err
 	})
 	if err != nil || hasUsers && v.machine.Secret(secretenv.ROVariable) == "" {
 		return err

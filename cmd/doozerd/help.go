@@ -73,7 +73,7 @@ func program() *cli.Program {
 					Name: "DOOZER_RWSECRET",
 					Text: "the read-write secret (root token), also for joining nodes (default: open to all)",
 				},
-				{Name: "DOOZER_ROSECRET", Text: "the read-only secret (default: open to all, until a user exists)"},
+				{Name: "DOOZER_ROSECRET", Text: "the read-only secret (default: open to all, until the first user)"},
 				{
 					Name: "DOOZER_RWSECRET_FILE, DOOZER_ROSECRET_FILE",
 					Text: "files with these secrets; must not be world-readable",

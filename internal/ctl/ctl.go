@@ -42,6 +42,10 @@ const (
 	Format = Dir + "/format"
 	Err    = Dir + "/err" // why the latest failed write failed
 
+	// HadUsers is an empty file that is written with the first user, and outlasts the last one. It keeps
+	// reads closed: see rights.ClosesReads. Only an administrator deletes it.
+	HadUsers = Dir + "/had-users"
+
 	// RaisedMaxBytes is the latest limit of the tree that a node has raised above its default. Unlike
 	// the node's entry MaxBytes, this file remains when the node leaves.
 	RaisedMaxBytes = Dir + "/raised-max-bytes"

@@ -10,7 +10,7 @@ const anyPaths = "**"
 
 // layout lists the files that nodes and clients act on. All their parents are directories.
 var layout = newLayout(
-	Name, ID, Origin, Continues, Lease, LeaseHistory, Served, Format, Err, RaisedMaxBytes,
+	Name, ID, Origin, Continues, Lease, LeaseHistory, Served, Format, Err, RaisedMaxBytes, HadUsers,
 	Journals, Durable, Begun, Lost, Restored, RestoredTime, Line, Digest, Claimed, Above, Inherited, Last, AllLocks,
 	OldMaxBytes, UsualLease, Planned, LastingID, Saved+"/*", NewJournals+"/*",
 	Slots+"/*", Nodes+"/*/*", Sessions+"/*", Ended+"/*", Users+"/*", Unconfirmed+"/*", Founders+"/*", Services+"/*/*",
@@ -103,5 +103,5 @@ func ListOf(path string) (dir string) {
 
 // NeverEnds reports whether a file stays when its session or TTL ends, because the cluster needs it.
 func NeverEnds(path string) bool {
-	return IsMembersFile(path) || path == Name || path == Format || path == Durable
+	return IsMembersFile(path) || path == Name || path == Format || path == Durable || path == HadUsers
 }

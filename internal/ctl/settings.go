@@ -37,6 +37,6 @@ const OldUsersWarning = "users and secrets that were removed or replaced since t
 // kept only if the file that it describes is, so the lease of a session is not.
 func IsRestored(path string) bool {
 	path = Linked(path)
-	return !Contains(path) || IsSetting(path) || path == Format ||
+	return !Contains(path) || IsSetting(path) || path == Format || path == HadUsers ||
 		strings.HasPrefix(path, Deletions+"/") || strings.HasPrefix(path, Drained+"/")
 }

@@ -53,7 +53,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 	defer changes.Close()
 
 	// replaced signals a change of the user's rules, or of any group. With Config.UntilUsers it
-	// signals a change of any user. Otherwise its channels are nil and never ready.
+	// signals a change of any user, or of ctl.HadUsers. Otherwise its channels are nil and never ready.
 	var replaced [2]<-chan struct{}
 	if s.user != "" {
 		for i, name := range []string{s.user, ctl.GroupMark + "*"} { // watch all groups: the user may be in any
@@ -70,8 +70,11 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 		users, _ := st.Watch(store.MustCompileGlob(rights.FilePath("*")), 0)
 		defer users.Close()
 		replaced[0] = users.Ready()
-		if rights.HasUsers(st.View()) {
-			warn("DNS shows no services, because the cluster has users: set dns-user, or dns-open")
+		record, _ := st.Watch(store.MustCompileGlob(ctl.HadUsers), 0)
+		defer record.Close()
+		replaced[1] = record.Ready()
+		if rights.ClosesReads(st.View()) {
+			warn("DNS shows no services, because the cluster has or had users: set dns-user, or dns-open")
 		}
 	}
 
@@ -189,7 +192,7 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 // visible returns the part of the tree v that DNS may show. It reads the user's permissions from the
 // view rules, which may be newer than v.
 func (s *Server) visible(ctx context.Context, v, rules store.View) visible.View {
-	if s.closes && rights.HasUsers(rules) {
+	if s.closes && rights.ClosesReads(rules) {
 		return visible.New(ctx, v, rights.Nobody())
 	}
 	if s.user == "" {

@@ -38,7 +38,7 @@ type Config struct {
 	User string // DNS shows only what this Doozer user may read; "" shows all
 	Log  *slog.Logger
 
-	// UntilUsers, without User, hides all services while the tree has a user, since reads then need a login.
+	// UntilUsers, without User, hides all services once reads need a login: see rights.ClosesReads.
 	UntilUsers bool
 }
 

@@ -407,6 +407,10 @@ func TestUsersCloseDNS(t *testing.T) {
 	awaitAddrs(t, s.Addr(), "web.doozer.")
 	tr.del(t, "/ctl/user/web")
 	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.0.1")
+	tr.set(t, ctl.HadUsers, "")
+	awaitAddrs(t, s.Addr(), "web.doozer.")
+	tr.del(t, ctl.HadUsers)
+	awaitAddrs(t, s.Addr(), "web.doozer.", "10.0.0.1")
 }
 
 // In the durable mode, neither the first zone nor a later one has a change that is not on disk.

@@ -141,6 +141,12 @@ func IsGroup(name string) bool { return strings.HasPrefix(name, ctl.GroupMark) }
 // FilePath returns the path of the file of a user or group.
 func FilePath(name string) string { return ctl.Users + "/" + name }
 
+// IsFileOfUser reports whether a path is that of a user's file. The file of a group is not.
+func IsFileOfUser(path string) bool {
+	name, ok := strings.CutPrefix(path, ctl.Users+"/")
+	return ok && !IsGroup(name)
+}
+
 // Parse reads the file of a user or group. It accepts empty lines.
 func Parse(name string, text []byte) (*User, error) {
 	u := &User{Name: name}

@@ -19,7 +19,7 @@ type Users struct {
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
 	rests  restQueue // throttles all users' searches through hidden files together
-	exist  bool      // the tree has a user: see HasUsers
+	closed bool      // see ClosesReads
 }
 
 // Change calls apply, which changes the files of the users and groups with these names, and then reads
@@ -31,7 +31,7 @@ func (t *Users) Change(names []string, apply func() store.View) (invalid []error
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := apply()
-	t.exist = HasUsers(v)
+	t.closed = ClosesReads(v)
 	if names == nil {
 		names = slices.Collect(maps.Keys(t.byName))
 		if present, err := v.Entries(ctl.Users, 0); err == nil {
@@ -123,9 +123,12 @@ func (t *Users) readUser(v store.View, name string) error {
 	return nil
 }
 
-// HasUsers reports whether a tree has the file of a user. An invalid file counts, so that a typo in it
-// does not open reads. A group does not count.
-func HasUsers(v store.View) bool {
+// ClosesReads reports whether reads need a login: the tree has the file of a user, or ctl.HadUsers. An invalid
+// file counts, so that a typo in it does not open reads. A group does not count.
+func ClosesReads(v store.View) bool {
+	if _, rev := v.Stat(ctl.HadUsers); rev > 0 {
+		return true
+	}
 	names, err := v.Entries(ctl.Users, 0)
 	if err != nil {
 		return false
@@ -205,8 +208,8 @@ func AsReader() *Login { return readerLogin }
 // AsNobody returns the login of clients that have no rights.
 func AsNobody() *Login { return nobodyLogin }
 
-// Anonymous returns the login of a client without a secret. It is a Reader while the tree has no user, and
-// Nobody otherwise: rules would protect nothing if a client could read all files without a login.
+// Anonymous returns the login of a client without a secret. It is a Reader unless the tree ClosesReads, and
+// then Nobody: rules would protect nothing if a client could read all files without a login.
 func (t *Users) Anonymous() *Login { return &Login{users: t} }
 
 // Login returns the login of a client that presents a name and a secret. It is not ok if there is
@@ -251,7 +254,7 @@ func (l *Login) User() *User {
 
 	l.users.mu.RLock()
 	defer l.users.mu.RUnlock()
-	if l.name == "" && !l.users.exist {
+	if l.name == "" && !l.users.closed {
 		return reader
 	}
 	if u := l.users.byName[l.name]; u != nil && u.missing == "" {

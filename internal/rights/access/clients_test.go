@@ -81,7 +81,9 @@ func TestUsersCloseReads(t *testing.T) {
 		{store.Set, "/ctl/user/@group", "read /**", rights.Reader()},
 		{store.Set, "/ctl/user/web", "read /web/**", rights.Nobody()},
 		{store.Set, "/ctl/user/web", "invalid", rights.Nobody()},
-		{store.Del, "/ctl/user/web", "", rights.Reader()},
+		{store.Set, ctl.HadUsers, "", rights.Nobody()},
+		{store.Del, "/ctl/user/web", "", rights.Nobody()},
+		{store.Del, ctl.HadUsers, "", rights.Reader()},
 	} {
 		step := store.Step{Kind: c.kind, Path: c.path, Rev: store.Clobber, Value: []byte(c.text)}
 		mutation, err := store.EncodeTxn([]store.Step{step})

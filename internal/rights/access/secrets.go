@@ -163,8 +163,8 @@ func (s *Secrets) WithOpenReads() *Secrets {
 	return &open
 }
 
-// UsersCloseReads reports whether clients without a secret may read only while the tree has no user. That
-// is the case if only the secret for writes is set, unless open reads were asked for.
+// UsersCloseReads reports whether clients without a secret may read only until the first user: see
+// rights.ClosesReads. That is the case if only the secret for writes is set, unless open reads were asked for.
 func (s *Secrets) UsersCloseReads() bool { return !s.openReads && s.Everybody() == Read }
 
 // Grant returns what a client may do that presents a secret. If the secret is wrong, ok is false
@@ -212,7 +212,7 @@ func (s *Secrets) IsForMetrics(secret []byte) bool {
 	return hmac.Equal(sum[:], s.metrics) || hmac.Equal(sum[:], s.nextMetrics)
 }
 
-// Everybody returns what clients may do without a secret, while the tree has no user: see Anybody.
+// Everybody returns what clients may do without a secret, before the first user: see Anybody.
 func (s *Secrets) Everybody() Level {
 	level, _ := s.Grant(nil)
 	return level
@@ -225,7 +225,7 @@ func (s *Secrets) String() string {
 		return "open"
 	case Read:
 		if s.UsersCloseReads() {
-			return "reads are open while there is no user"
+			return "reads are open until the first user"
 		}
 		return "reads are open"
 	}

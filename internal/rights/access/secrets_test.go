@@ -27,7 +27,7 @@ func TestGrant(t *testing.T) {
 		text             string
 	}{
 		{"", "", "write", "", "", Write, "open"},
-		{"write me", "", "read", "write", "", Read, "reads are open while there is no user"},
+		{"write me", "", "read", "write", "", Read, "reads are open until the first user"},
 		{"write me", "read me", "", "write", "read", Nothing, "by secret"},
 	} {
 		s, err := New(c.rw, c.ro)

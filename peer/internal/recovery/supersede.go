@@ -98,7 +98,7 @@ func WrittenIn(v store.View) int64 {
 func isClientsData(path string) bool {
 	top, _ := ctl.CutTop(path)
 	return !ctl.Contains(path) || ctl.IsSetting(path) || path == ctl.Durable ||
-		!ctl.IsStatusPath(path) && top != ctl.Links && top != ctl.Ended
+		!ctl.IsStatusPath(path) && top != ctl.Links && top != ctl.Ended && path != ctl.HadUsers
 }
 
 // isExpiry reports whether a member has deleted a file at a revision, since its session or its TTL had

@@ -13,36 +13,30 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file decides which of a user's two secrets programs still rely on.
-
-// quietAfter is how long a secret has to be unused, after a time in which clients used both secrets.
-const quietAfter = 10 * time.Minute
+// This file finds which of a user's two secrets clients have used last.
 
 // neverUsed is the time since the latest use of a secret that no client has used.
 const neverUsed = time.Duration(math.MaxInt64)
 
-// sinceUse returns the time since the first and the latest use of a user's secret at any node.
-func sinceUse(uses []proto.SecretUse, u *rights.User, secret int) (first, last time.Duration) {
-	last = neverUsed
+// sinceUse returns the time since the latest use of a user's secret at any node.
+func sinceUse(uses []proto.SecretUse, u *rights.User, secret int) time.Duration {
+	last := neverUsed
 	for _, use := range uses {
 		if use.User == u.Name && use.ID == u.Secrets[secret].ID {
-			first = max(first, time.Duration(use.FirstMS)*time.Millisecond)
 			last = min(last, time.Duration(use.LastMS)*time.Millisecond)
 		}
 	}
-	return first, last
+	return last
 }
 
 // whyNeeded says why programs may rely on one of a user's two secrets. It returns "" if no client has used
-// the secret, or the clients have moved to the other one. uses is nil if the nodes have not reported.
+// the secret, or one has used the other secret since. uses is nil if the nodes have not reported.
 func whyNeeded(uses []proto.SecretUse, u *rights.User, secret int) string {
 	id := u.Secrets[secret].ID
 	if uses == nil {
 		return fmt.Sprintf("not all nodes report whether the secret %s of %s is in use", id, u.Name)
 	}
-	_, last := sinceUse(uses, u, secret)
-	otherFirst, otherLast := sinceUse(uses, u, 1-secret)
-	if last < otherLast || last < min(otherFirst, quietAfter) {
+	if last := sinceUse(uses, u, secret); last != neverUsed && last <= sinceUse(uses, u, 1-secret) {
 		return fmt.Sprintf("a client has used the secret %s of %s %v ago", id, u.Name, last.Round(time.Second))
 	}
 	return ""
@@ -74,7 +68,7 @@ func (c *userChange) confirmRemoval(ctx context.Context, u *rights.User, secret 
 }
 
 // refuseThirdSecret returns the error for a user that has no room for another secret. Its advice names a
-// secret that is not in use.
+// secret that was not used last.
 func (c *userChange) refuseThirdSecret(ctx context.Context, u *rights.User) error {
 	uses, err := c.readSecretUses(ctx)
 	if err != nil {
@@ -83,7 +77,7 @@ func (c *userChange) refuseThirdSecret(ctx context.Context, u *rights.User) erro
 	full := fmt.Sprintf("%s has two secrets, %s and %s", u.Name, u.Secrets[0].ID, u.Secrets[1].ID)
 	for i, s := range slices.Backward(u.Secrets) { // if neither was used, the newer one is the less likely to be deployed
 		if whyNeeded(uses, u, i) == "" {
-			return subcmd.Mismatchf(`%s: first remove the one that is not in use, with "doozer user secret %s remove %s"`,
+			return subcmd.Mismatchf(`%s: first remove the one that was not used last, with "doozer user secret %s remove %s"`,
 				full, u.Name, s.ID)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // UserVerb is "doozer user".
 var UserVerb = subcmd.Verb{
 	Name: "user", Args: "[<change> <name> ...]", Max: -1, Formats: "json", Durable: true,
-	Force: "remove a secret that is in use, or add a rule that looks mistaken",
+	Force: "remove the secret that was used last, or allow a directory's path",
 	Brief: "manage users, groups and permissions",
 	Help: `Manages users and access rules (ACLs). Needs an administrator or
 DOOZER_RWSECRET. Changes apply at once, also to open connections:
@@ -29,13 +29,14 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user add <name> [<group>]... [<permission> <glob>]...
       create a user, and print its name and secret, only this once
   user rule <name> [<permission> <glob>]
-      add or move a rule, and print all. The last matching rule wins
+      add a rule, and print all. The last matching rule wins. A rule that
+      exists keeps its place, unless -at moves it
   user rule <name> remove <glob>
       remove a rule
   user secret <name>
       add a second secret, and print it
   user secret <name> remove [id]
-      remove that secret, or the older one. Asks first if it is in use
+      remove that secret, or the older one. Asks first if it was used last
   user remove <name>
       remove the user, and end its watches. Its sessions end with their leases
   user list [name]
@@ -63,7 +64,7 @@ with add, rule, list and remove:
 - Groups apply in the order joined, and the user's own rules last. A change
   warns if one group overrides another. "user join -at 1" puts a group first.
 - Exit status 5: a wider rule or group would lift a denial, and -expose is not
-  given. Or the secret to remove is in use.
+  given. Or the secret to remove is the one that clients have used last.
 - add is safe to repeat for a group, and for a user with -save or -secret: it
   changes nothing, and later rules stay. It exits with 5 if the user lacks one
   of the rules or that secret. A random secret is never printed again.

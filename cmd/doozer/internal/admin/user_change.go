@@ -112,7 +112,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		return subcmd.UsageError("each rule is a permission and a glob, in quotes, as in: read '/app/**'")
 	}
 	for pair := range slices.Chunk(words, 2) {
-		r, err := c.newRule(ctx, pair[0], pair[1])
+		r, err := parseRule(pair[0], pair[1])
 		if err != nil {
 			return err
 		}
@@ -129,6 +129,11 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		return c.repeatAdd(ctx, u, stored)
 	} else if !errors.Is(err, client.ErrNoEnt) {
 		return err
+	}
+	for _, r := range u.Rules {
+		if err := c.checkGrant(ctx, r); err != nil {
+			return err
+		}
 	}
 
 	if !rights.IsGroup(name) {
@@ -147,8 +152,8 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 	return nil
 }
 
-// newRule parses a rule. Without -f, it refuses a rule that covers less than it seems to.
-func (c *userChange) newRule(ctx context.Context, right, glob string) (rights.Rule, error) {
+// parseRule returns the rule that two arguments describe.
+func parseRule(right, glob string) (rights.Rule, error) {
 	r, err := rights.ParseRight(right)
 	if err != nil {
 		return rights.Rule{}, subcmd.UsageError(err.Error())
@@ -160,27 +165,38 @@ func (c *userChange) newRule(ctx context.Context, right, glob string) (rights.Ru
 	if err != nil {
 		return rights.Rule{}, subcmd.UsageError(err.Error())
 	}
-
-	switch {
-	case c.inv.Force:
-	case strings.Contains(glob, ",/"):
-		err = cli.Usagef("%s is one glob, with a comma in it: add a rule for each path, or add -f if that is meant", glob)
-	case c.grantsFileAt(ctx, rule, client.Dir):
-		err = cli.Usagef("%[1]s is a directory, and the rule would allow no file below it: write '%[1]s/**', "+
-			"or add -f if a file is meant", glob)
-	}
-	return rule, err
+	return rule, nil
 }
 
-// changeRule adds a rule, or removes the one with the glob if right is the word remove.
+// checkGrant refuses a new rule that allows nothing, because its path is a directory.
+func (c *userChange) checkGrant(ctx context.Context, r rights.Rule) error {
+	if c.inv.Force || !c.grantsFileAt(ctx, r, client.Dir) {
+		return nil
+	}
+	return cli.Usagef("%[1]s is a directory, and the rule would allow no file below it: write '%[1]s/**', "+
+		"or add -f if a file is meant", r.Glob)
+}
+
+// changeRule adds a rule, or removes the one with the glob if right is the word remove. A rule that the
+// user has already keeps its place, unless -at names another one.
 func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob string) error {
 	others := slices.DeleteFunc(slices.Clone(u.Rules), func(r rights.Rule) bool { return r.Glob.String() == glob })
 	var rule rights.Rule
 	switch {
 	case right != "remove":
 		var err error
-		if rule, err = c.newRule(ctx, right, glob); err != nil {
+		if rule, err = parseRule(right, glob); err != nil {
 			return err
+		}
+		if present := placeOf(u, rule); present == 0 {
+			if err := c.checkGrant(ctx, rule); err != nil {
+				return err
+			}
+		} else if c.place == 0 || c.place == present {
+			if c.place == 0 && present < len(u.Rules) {
+				c.inv.Report("%s has this rule already, and it stays at position %d: -at moves it", u.Name, present)
+			}
+			return printRules(c.inv, u)
 		}
 		place := cmp.Or(c.place, len(others)+1) - 1
 		if place < 0 || place > len(others) {
@@ -200,6 +216,19 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 	}
 	c.warnOfMissingFile(ctx, rule)
 	return printRules(c.inv, u)
+}
+
+// placeOf returns the position of a rule among those of a user, from 1. It returns 0 if the user lacks the
+// rule, or if a later rule with the same glob replaces it.
+func placeOf(u *rights.User, rule rights.Rule) int {
+	for i, r := range slices.Backward(u.Rules) {
+		if r.String() == rule.String() {
+			return i + 1
+		} else if r.Glob.String() == rule.Glob.String() {
+			break
+		}
+	}
+	return 0
 }
 
 // grantsFileAt reports whether a rule allows a single path, which has the revision rev.
@@ -280,14 +309,17 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 	if rights.IsGroup(u.Name) {
 		return errGroupSecret
 	}
-	if len(u.Secrets) == rights.MaxSecrets {
-		return c.refuseThirdSecret(ctx, u)
-	}
-
 	plain, err := c.newSecret(ctx)
 	if err != nil {
 		return err
 	}
+	if i := indexOfSecret(u, plain); i >= 0 { // the command is repeated with the same -secret
+		return c.deliverSecret(ctx, u, u.Secrets[i].ID, plain, func() error { return nil })
+	}
+	if len(u.Secrets) == rights.MaxSecrets {
+		return c.refuseThirdSecret(ctx, u)
+	}
+
 	entry, err := rights.NewSecret(newSecretID(u, time.Now()), plain)
 	if err != nil {
 		return validate.Error(err.Error())
@@ -408,7 +440,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		if err != nil {
 			return err
 		}
-		if slices.Contains(u.Groups, group) == add && c.place == 0 {
+		if present := slices.Index(u.Groups, group) + 1; (present > 0) == add && (c.place == 0 || c.place == present) {
 			continue
 		}
 		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })

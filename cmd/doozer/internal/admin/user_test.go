@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/require"
 	"github.com/ha/doozer/proto"
 )
 
@@ -52,6 +54,19 @@ func TestFindLift(t *testing.T) {
 	}
 }
 
+func TestFindLiftAtItsLimit(t *testing.T) {
+	userWith := func(rule string, count int) userSet {
+		text := "u: read /**"
+		for i := range count {
+			text += ", " + fmt.Sprintf(rule, i)
+		}
+		return usersOf(t, text)
+	}
+	before := usersOf(t, "u: read /**")
+	assert.Equal(t, "", findLift(before, userWith("none /teams/team-%d/*/keys", rights.MaxRules-1), "u"))
+	require.Contains(t, findLift(before, userWith("none /**/team-%d/**/keys", 30), "u"), "too many ways")
+}
+
 func TestWhichSecretIsNeeded(t *testing.T) {
 	u := &rights.User{Name: "web", Secrets: []rights.Secret{{ID: "old"}, {ID: "new"}}}
 	use := func(id string, firstMinutes, lastMinutes int64) proto.SecretUse {
@@ -65,8 +80,9 @@ func TestWhichSecretIsNeeded(t *testing.T) {
 		"no client":           {[]proto.SecretUse{{User: "other", ID: "old"}}, [2]bool{false, false}},
 		"the new one is lost": {[]proto.SecretUse{use("old", 900, 600)}, [2]bool{true, false}},
 		"a clean switch":      {[]proto.SecretUse{use("old", 900, 2), use("new", 1, 0)}, [2]bool{false, true}},
-		"half of a fleet":     {[]proto.SecretUse{use("old", 900, 60), use("old", 900, 1), use("new", 5, 0)}, [2]bool{true, true}},
-		"all of a fleet":      {[]proto.SecretUse{use("old", 900, 20), use("new", 60, 0)}, [2]bool{false, true}},
+		"old at another node": {[]proto.SecretUse{use("old", 900, 60), use("old", 900, 1), use("new", 5, 2)}, [2]bool{true, false}},
+		"both at once":        {[]proto.SecretUse{use("old", 900, 0), use("new", 5, 0)}, [2]bool{true, true}},
+		"a rolling switch":    {[]proto.SecretUse{use("old", 900, 1), use("new", 5, 0)}, [2]bool{false, true}},
 	} {
 		assert.Equal(t, c.want, [2]bool{whyNeeded(c.uses, u, 0) != "", whyNeeded(c.uses, u, 1) != ""}, what)
 	}

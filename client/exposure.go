@@ -8,7 +8,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// FindExposure asks whether a copy or a move would let a user read a file that one of its rules denies. files
+// FindExposure asks whether a copy or a move would take a file out of a user's denial. files
 // yields the old and the new paths, and the old ones are at or below root. The result describes the first such
 // file, or is empty if there is none. Files that the caller could not copy are ignored.
 func (c *Client) FindExposure(ctx context.Context, root string, files iter.Seq2[string, string]) (string, error) {

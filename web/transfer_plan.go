@@ -90,7 +90,7 @@ func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
 	}, err
 }
 
-// checkExposure returns an error if a transfer would let a user read a file that one of its rules denies.
+// checkExposure returns an error if a transfer would take a file out of a denial.
 func (rq *request) checkExposure(t *undo.Transfer, changes []undo.Change) error {
 	found := rights.FindExposure(rq.users.All(), t.From, t.Pairs(changes))
 	if found == nil || t.Expose {

@@ -57,7 +57,7 @@ func TestTransferPlan(t *testing.T) {
 func TestTransferPlanKeepsDenials(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/d/keys/tls", "private")
-	w.set("/ctl/user/job", "read /d/**\nnone /d/keys")
+	w.set("/ctl/user/job", "read /d/**\nnone /d/keys\nnone /d/safe")
 	n := newGuardedNode(t, w.Store)
 	n.setRules("write /**")
 
@@ -65,7 +65,8 @@ func TestTransferPlanKeepsDenials(t *testing.T) {
 		"to=/d/open":                 http.StatusConflict,
 		"to=/d/open&move=1":          http.StatusConflict,
 		"to=/d/open&move=1&expose=1": http.StatusOK,
-		"to=/vault&move=1":           http.StatusOK,
+		"to=/vault&move=1":           http.StatusConflict,
+		"to=/d/safe&move=1":          http.StatusOK,
 	} {
 		got := n.ask(userPassword, "GET", "/v1/transfer-plan?from=/d/keys&"+query, "")
 		assert.Equal(t, status, got.status, query, got.body)

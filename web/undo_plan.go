@@ -247,6 +247,9 @@ func (rq *request) makePlan(q planQuery, at planCursor) (*wholePlan, error) {
 	if err := p.KeepMovesWhole(rq.ctx, src, goals); err != nil {
 		return nil, err
 	}
+	if found := rights.FindExposure(rq.users.All(), "/", p.MovesBack); found != nil {
+		return nil, otherError(http.StatusConflict, found.TextFor(rq.who.User())+", or use doozer undo -expose")
+	}
 	if at.sent > 0 && at.changes != len(p.Changes) {
 		return nil, otherError(http.StatusConflict, "your permissions or the history have changed meanwhile: start the undo again")
 	}

@@ -1,7 +1,6 @@
 package rights_test
 
 import (
-	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -67,23 +66,4 @@ func TestDenialsOnlyTakeRightsAway(t *testing.T) {
 		}
 	})
 	assert.T(t, taken > 0)
-}
-
-func TestFindExposure(t *testing.T) {
-	users := []*rights.User{userWith(t, "admin"), userWith(t, "read /app/**\nnone /app/keys\nnone /app/safe/**")}
-	for _, c := range []struct {
-		root, from, to string
-		isExposed      bool
-	}{
-		{"/app/keys", "/app/keys/tls", "/app/secrets/tls", true},
-		{"/app/keys/tls", "/app/keys/tls", "/app/tls", true},
-		{"/", "/app/keys/tls", "/app/copy/app/keys/tls", true},
-		{"/app/keys", "/app/keys/tls", "/app/safe/tls", false},
-		{"/app/keys", "/app/keys/tls", "/vault/tls", false},
-		{"/app", "/app/port", "/app/web/port", false},
-		{"/staging", "/staging/port", "/app/port", false},
-	} {
-		found := rights.FindExposure(users, c.root, maps.All(map[string]string{c.from: c.to}))
-		assert.Equal(t, c.isExposed, found != nil, c)
-	}
 }

@@ -3,58 +3,134 @@ package rights
 import (
 	"fmt"
 	"iter"
+	"slices"
+	"strings"
+
+	"github.com/ha/doozer/internal/ctl"
 )
 
-// Exposure is the error for a copy or a move that would take a file out of a denial: a rule of User
-// denies the path From, and the user may read the path To.
+// A path is shielded from a user if a denial decides about it, and overrides a rule that would let the user read
+// it. A copy or a move takes a shielded file only to a shielded path. So no series of them makes the file readable,
+// although the rules have no memory of where it came from.
+//
+// A path that the user merely has no rule for is not shielded, and neither is one whose denial overrides nothing.
+// Moving files from there to a readable path is how they are published.
+
+// Exposure is the error for a copy or a move from a path that is shielded from User to one that is not.
 type Exposure struct {
-	User     string
-	Denial   *Rule
-	From, To string
+	User          string
+	Denial, Grant *Rule // at From, Denial overrides Grant
+	From, To      string
+	IsReadable    bool // the user may read To; otherwise only a further copy or move would show the file
 }
 
 func (e *Exposure) Error() string {
-	return fmt.Sprintf("the user %s could read %s, although the rule %q forbids %s", e.User, e.To, e.Denial, e.From)
+	if e.IsReadable {
+		return fmt.Sprintf("the user %s could read %s, although the rule %q forbids %s: first deny the new path too",
+			e.User, e.To, e.Denial, e.From)
+	}
+	return fmt.Sprintf("the rule %q forbids %s to the user %s, and a later move from %s would not be checked: "+
+		"first give the new path rules like %q and then %[1]q", e.Denial, e.From, e.User, e.To, e.Grant)
 }
 
-// TextFor describes the exposure to a user. Only an administrator learns the user and the rule.
+// TextFor describes the exposure to a user, and how to keep the denial. Only an administrator learns the user
+// and the rules.
 func (e *Exposure) TextFor(u *User) string {
-	if u.IsAdmin() {
+	const advice = ": first have an administrator deny the new path in the same way"
+	switch {
+	case u.IsAdmin():
 		return e.Error()
+	case e.IsReadable:
+		return "a user could read " + e.To + ", although a rule forbids " + e.From + advice
 	}
-	return "a user could read " + e.To + ", although a rule forbids " + e.From
+	return "a rule forbids " + e.From + " to a user, and a later move from " + e.To + " would not be checked" + advice
 }
 
 // FindExposure returns an Exposure, or nil if there is none. files yields the old and the new paths, and
 // the old ones are at or below root. The users have joined their groups.
 //
-// A file that a user merely has no rule for is not protected on purpose. Moving it to a readable path is
-// how files are published.
+// It passes over the files once for each distinct list of the rules that concern them. So a fleet of users
+// costs no more than one of them.
 func FindExposure(users []*User, root string, files iter.Seq2[string, string]) *Exposure {
+	target := "" // the new paths are at or below it
+	checked := make(map[string]bool)
 	for _, u := range users {
-		if IsGroup(u.Name) || !u.hasDenialAt(root) {
+		if u.IsAdmin() || IsGroup(u.Name) || !slices.ContainsFunc(u.rulesAt(root), isDenial) {
 			continue
 		}
+		if target == "" {
+			target = commonTarget(files)
+		}
+		atSource, atTarget := u.rulesAt(root), u.rulesAt(target)
+		key := fmt.Sprint(atSource, atTarget)
+		if checked[key] {
+			continue
+		}
+		checked[key] = true
+
 		for from, to := range files {
-			if may, rule := u.May(Read, from); !may && rule != nil {
-				if may, _ = u.May(Read, to); may {
-					return &Exposure{u.Name, rule, from, to}
-				}
+			denial, grant := shieldOf(atSource, from)
+			if denial == nil {
+				continue
+			}
+			if kept, _ := shieldOf(atTarget, to); kept == nil {
+				isReadable, _ := u.May(Read, to)
+				return &Exposure{u.Name, denial, grant, from, to, isReadable}
 			}
 		}
 	}
 	return nil
 }
 
-// hasDenialAt reports whether a denial may cover root, or a path below it.
-func (u *User) hasDenialAt(root string) bool {
-	for r := range u.lastRulesFirst() {
-		if r.Right != None {
-			continue
-		}
-		if some, _ := r.Glob.Below(root); some || r.Glob.Match(root) {
-			return true
+func isDenial(r *Rule) bool { return r.Right == None }
+
+// shieldOf returns the denial that shields a path, and the rule that it overrides. Both are nil if the path is
+// not shielded. rules are in the order of precedence.
+func shieldOf(rules []*Rule, path string) (denial, grant *Rule) {
+	if ctl.Contains(path) { // no rule applies there
+		return nil, nil
+	}
+	for _, r := range rules {
+		switch {
+		case denial != nil && isDenial(r), !r.Covers(path):
+		case isDenial(r):
+			denial = r
+		case denial == nil:
+			return nil, nil
+		default:
+			return denial, r
 		}
 	}
-	return false
+	return nil, nil
+}
+
+// rulesAt returns the rules that may cover root or a path below it, in the order of precedence.
+func (u *User) rulesAt(root string) (rules []*Rule) {
+	for i := range slices.Backward(u.Rules) {
+		r := &u.Rules[i]
+		if some, _ := r.Glob.Below(root); some || r.Covers(root) {
+			rules = append(rules, r)
+		}
+	}
+	for _, group := range slices.Backward(u.joined) {
+		rules = append(rules, group.rulesAt(root)...)
+	}
+	return rules
+}
+
+// commonTarget returns the longest path at or below which all the new paths are.
+func commonTarget(files iter.Seq2[string, string]) string {
+	common, isFirst := "", true
+	for _, to := range files {
+		if isFirst {
+			common, isFirst = to, false
+		}
+		for common != "" && to != common && !(strings.HasPrefix(to, common) && to[len(common)] == '/') {
+			common = common[:strings.LastIndexByte(common, '/')]
+		}
+	}
+	if common == "" {
+		return "/"
+	}
+	return common
 }

@@ -128,6 +128,16 @@ type Change struct {
 // restoring of that path must skip this change too, or the value would be lost.
 func (c *Change) Needs() string { return c.movesBackTo }
 
+// MovesBack yields the present and the old path of each moved file that the plan takes back. It leaves out the
+// files whose old path is only inferred from an equal value.
+func (p *Plan) MovesBack(yield func(from, to string) bool) {
+	for i := range p.Changes {
+		if c := &p.Changes[i]; c.roots != nil && !yield(c.Path, c.movesBackTo) {
+			return
+		}
+	}
+}
+
 // ReadSourceAgain updates c.sourceRev if the file at the old path has been rewritten, but still has the
 // moved value. A retry of the change can then succeed.
 func (c *Change) ReadSourceAgain(ctx context.Context, src Source, now int64) error {

@@ -90,7 +90,7 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   function showRefusal(err) {
     const exposes = err.error === "REV_MISMATCH";
     const exposure = `This would expose a forbidden file: ${err.detail}.`;
-    preview.replaceChildren(element("p", "notice", exposes ? `${exposure} Deny the new path first.` : explain(err)));
+    preview.replaceChildren(element("p", "notice", exposes ? exposure : explain(err)));
     if (!exposes) return;
     const accept = () => askForPlan(exposure);
     buttons.replaceChildren(cancel, button("Expose the files, and preview", accept, "danger"));

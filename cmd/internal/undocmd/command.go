@@ -28,6 +28,7 @@ import (
 type Options struct {
 	users, quotas bool
 	keepChanged   bool
+	expose        bool
 	dryRun        bool
 }
 
@@ -36,6 +37,7 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&o.users, "users", false, "also undo changes to all users and groups")
 	fs.BoolVar(&o.quotas, "quotas", false, "also undo changes to the quotas at and below the paths")
 	fs.BoolVar(&o.keepChanged, "keep-changed", false, "skip files that change meanwhile, and write the others")
+	fs.BoolVar(&o.expose, "expose", false, "move files back even if that takes one out of a user's denial")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print the whole diff, and write nothing")
 }
 
@@ -288,7 +290,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 
 	mark, isOne := undo.MarkOf(goals)
 	r := cmd.newRun(mark, goals, p.Changes)
-	var refusal error
+	refusal := cmd.checkMovesBack(ctx, &p)
 	if len(r.parts) > 1 && !isOne {
 		refusal = cli.Usagef("the undo of %s takes several transactions, and could not continue after an interruption, "+
 			"because the paths have different last changes: undo one path at a time, or name a time (-at)",
@@ -394,7 +396,7 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, r *run) {
 	printOverview(cmd.Errs, p.Changes, "to restore")
 	cmd.reportAuthors(ctx, "takes back", r.goals, p.Changes)
 	cmd.reportLeftOut(p)
-	if slices.ContainsFunc(p.Changes, func(c undo.Change) bool { return undo.Contains(ctl.Users, c.Path) }) {
+	if changesUsers(p) {
 		cmd.warn("users and secrets that were removed since then work again, and newer ones stop working")
 	}
 	if len(r.parts) > 1 {
@@ -418,7 +420,7 @@ func (cmd *Command) commandFor(goals []*undo.Goal) string {
 	return fmt.Sprintf("doozer undo -r %d %s", goals[0].Rev, cmd.Words(cmd.paths))
 }
 
-// Words formats paths as the arguments of a printed command, after -users and -quotas if these are set.
+// Words formats paths as the arguments of a printed command, after -users, -quotas and -expose if these are set.
 func (o *Options) Words(paths []string) string {
 	var flags []string
 	if o.users {
@@ -426,6 +428,9 @@ func (o *Options) Words(paths []string) string {
 	}
 	if o.quotas {
 		flags = append(flags, "-quotas")
+	}
+	if o.expose {
+		flags = append(flags, "-expose")
 	}
 	for _, path := range paths {
 		flags = append(flags, undo.Quote(path))

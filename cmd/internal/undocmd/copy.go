@@ -11,12 +11,12 @@ import (
 // cluster or from a backup. The zero Copy is a command whose files have no earlier path in the tree.
 type Copy struct {
 	From, To string // the roots of the originals and of the copies
-	Expose   bool   // the user accepts that a copy is readable although its original is denied
+	Expose   bool   // the user accepts that a copy leaves the denial of its original
 }
 
 // AddFlags adds -expose.
 func (c *Copy) AddFlags(fs *flag.FlagSet) {
-	fs.BoolVar(&c.Expose, "expose", false, "copy files even if a user could then read one that its rules deny")
+	fs.BoolVar(&c.Expose, "expose", false, "copy files even if that takes one out of a user's denial")
 }
 
 // CheckCopy returns an error if writing the copies at paths would expose a denied file: see CheckExposure.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/internal/undo"
@@ -114,14 +115,33 @@ func deniedError(path string) error {
 	return refusalf(client.ErrPermission, "this user may not write %s", path)
 }
 
-// CheckExposure returns an error if a copy or a move would let a user read a file that one of its rules
-// forbids: see rights.FindExposure.
+// CheckExposure returns an error if a copy or a move would take a file out of a
+// denial: see rights.FindExposure.
 func (cmd *Command) CheckExposure(ctx context.Context, root string, files iter.Seq2[string, string]) error {
 	found, err := findExposure(ctx, cmd.Client, root, files)
 	if found != "" {
-		return refusalf(client.ErrRevMismatch, "%s: first deny the new path too, or add -expose if that is meant", found)
+		return refusalf(client.ErrRevMismatch, "%s, or add -expose if that is meant", found)
 	}
 	return err
+}
+
+// checkMovesBack is CheckExposure for the files that an undo moves back. An undo that also restores users
+// replaces the rules by which the check would go.
+func (cmd *Command) checkMovesBack(ctx context.Context, p *undo.Plan) error {
+	if cmd.expose || changesUsers(p) {
+		return nil
+	}
+	for range p.MovesBack { // most undos move nothing, and need no request
+		if err := cmd.CheckExposure(ctx, "/", p.MovesBack); err != nil {
+			return nothingWritten(err)
+		}
+		break
+	}
+	return nil
+}
+
+func changesUsers(p *undo.Plan) bool {
+	return slices.ContainsFunc(p.Changes, func(c undo.Change) bool { return undo.Contains(ctl.Users, c.Path) })
 }
 
 // findExposure describes an exposure, or returns "". An administrator reads the rules, which takes one request

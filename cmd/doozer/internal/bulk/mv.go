@@ -33,11 +33,11 @@ var MvVerb = subcmd.Verb{
 - Quotas and the rules of users stay at the old path. mv names those that you
   may see.
 - Exit status 5: a target has another value, a file has changed meanwhile, or a
-  user could read a file that its rules deny. 22: no such path.
+  file would leave a user's denial, also for a third path. 22: no such path.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		isDryRun := flags.Bool("dry-run", false, "print the whole diff, and write nothing")
-		expose := flags.Bool("expose", false, "move files even if a user could then read one that its rules deny")
+		expose := flags.Bool("expose", false, "move files even if that takes one out of a user's denial")
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 			return moveFiles(ctx, inv, args, *isDryRun, *expose)
 		}

@@ -115,7 +115,36 @@ func TestIteratorsEndAfterGiveUp(t *testing.T) {
 	})
 }
 
-// loginCounter counts the logins that a client sends, by their secret's user.
+// A gateway presents its clients' secrets with Access. If one is also the gateway's own, its removal must still
+// lock that client out.
+func TestAccessFollowsNoFile(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s, path, next := newShop(t, serviceRules), filepath.Join(t.TempDir(), "login"), strings.Repeat("n", rights.MinSecret)
+		saveLogin(t, path, userSecret)
+		cfg := s.configWithFile(path)
+		own, lent := dialClient(t, cfg, s.addr), dialClient(t, cfg, s.addr)
+		assert.Equal(t, nil, lent.Access(t.Context(), "web:"+userSecret))
+		saveLogin(t, path, next)
+		s.addUser(next, serviceRules)
+		_, _, err := own.Get(t.Context(), "/shop/title")
+		assert.Equal(t, nil, err)
+		_, _, err = lent.Get(t.Context(), "/shop/title")
+		assert.T(t, errors.Is(err, ErrWrongSecret), err)
+	})
+}
+
+func saveLogin(t *testing.T, path, secret string) {
+	assert.Equal(t, nil, os.WriteFile(path, []byte("web:"+secret), 0o600))
+}
+
+// configWithFile returns a configuration whose secret is in DOOZER_USER_FILE.
+func (s *shop) configWithFile(path string) Config {
+	cfg := s.config()
+	cfg.Secret = ""
+	return cfg.WithEnv(func(name string) string { return map[string]string{"DOOZER_USER_FILE": path}[name] })
+}
+
+// loginCounter counts the logins that a client sends as the user web.
 type loginCounter struct {
 	net.Conn
 	logins *atomic.Int64
@@ -129,16 +158,15 @@ func (c loginCounter) Write(p []byte) (int, error) {
 func TestDenialsCauseNoStorm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s, path := newShop(t, serviceRules), filepath.Join(t.TempDir(), "login")
-		save := func(secret string) { assert.Equal(t, nil, os.WriteFile(path, []byte("web:"+secret), 0o600)) }
-		save(userSecret)
+		saveLogin(t, path, userSecret)
 		var dials, logins atomic.Int64
-		cfg := s.config()
-		cfg.Secret, cfg.DialContext = "", func(ctx context.Context, network, addr string) (net.Conn, error) {
+		cfg := s.configWithFile(path)
+		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			dials.Add(1)
 			nc, err := s.valve.dial(ctx, network, addr)
 			return loginCounter{nc, &logins}, err
 		}
-		c := dialClient(t, cfg.WithEnv(func(name string) string { return map[string]string{"DOOZER_USER_FILE": path}[name] }), s.addr)
+		c := dialClient(t, cfg, s.addr)
 		const seconds = 5
 		expectDenials := func(path string, maxLogins int64) {
 			t.Helper()
@@ -164,7 +192,7 @@ func TestDenialsCauseNoStorm(t *testing.T) {
 		_, _, err := c.Get(t.Context(), "/shop/title")
 		assert.T(t, errors.Is(err, ErrWrongSecret), err)
 		next := strings.Repeat("n", rights.MinSecret)
-		save(next)
+		saveLogin(t, path, next)
 		expectDenials("/shop/title", 2*(seconds+1))
 		s.addUser(next, "@missing")
 		expectDenials("/shop/title", 2*(seconds+1))

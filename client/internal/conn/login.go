@@ -57,6 +57,12 @@ func (d *dialer) presentSecret(ctx context.Context, cn *Conn, secret string) (er
 	return err
 }
 
+// replaceSecret sets the secret of a call of Access for all later logins.
+func (d *dialer) replaceSecret(secret string) {
+	d.secrets.isReplaced.Store(true)
+	d.secret.Store(&secret)
+}
+
 // Login records the secret that a node has accepted. inPlaceOf is the client's configured secret, which
 // differs if an older or newer secret was presented instead.
 type Login struct {

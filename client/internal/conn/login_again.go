@@ -23,13 +23,14 @@ type secretSources struct {
 	secretFile *secretenv.Source // may be nil
 	warn       func(msg string, args ...any)
 
-	accepted  atomic.Pointer[string] // the latest secret from a file that a node has accepted, or nil
-	isIgnored atomic.Bool            // a warning that secretFile is unusable has been logged
+	accepted   atomic.Pointer[string] // the latest secret from a file that a node has accepted, or nil
+	isReplaced atomic.Bool            // the program has set a secret of its own, which no file may replace, even if both were equal
+	isIgnored  atomic.Bool            // a warning that secretFile is unusable has been logged
 }
 
 // isSourceOf reports whether a secret of the client is from a file. s may be nil.
 func (s *secretSources) isSourceOf(secret string) bool {
-	return s != nil && (s.clientFile.isSourceOf(secret) || s.secretFile.Gave(secret))
+	return s != nil && !s.isReplaced.Load() && (s.clientFile.isSourceOf(secret) || s.secretFile.Gave(secret))
 }
 
 // secretsFor returns the secrets to try in place of the client's configured secret, newest first. It

@@ -286,7 +286,7 @@ func (cm *Manager) retryWithSecret(secret string) bool {
 	if !errors.Is(cm.err, errs.Permission) {
 		return false
 	}
-	cm.dialer.secret.Store(&secret)
+	cm.dialer.replaceSecret(secret)
 	cm.setError(nil)
 	return true
 }
@@ -296,7 +296,7 @@ func (cm *Manager) retryWithSecret(secret string) bool {
 func (cm *Manager) rememberSecret(cn *Conn, secret string) bool {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	cm.dialer.secret.Store(&secret)
+	cm.dialer.replaceSecret(secret)
 	return cm.current.Load() == cn
 }
 

@@ -93,7 +93,7 @@ func TestTimeNeedsProofThatItIsSaved(t *testing.T) {
 				time.Sleep(status.IdleSyncEvery)
 				meanwhile()
 			})
-			e := &env{out: cli.NewLineWriter(io.Discard), errs: io.Discard, source: source{dir: dir, at: time.Now()}}
+			e := &env{out: cli.NewLineWriter(io.Discard), errs: io.Discard, dir: dir, at: time.Now()}
 			a, err := e.openArchive()
 			assert.Equal(t, nil, err)
 			rev, err := e.findRev(t.Context(), a)

@@ -85,9 +85,11 @@ func TestPage(t *testing.T) {
 			if empty == "" {
 				_, empty = startNodeIn(t, env)
 			}
-			p, want := start(line, empty), importSays(line)
-			await(p, want, func() bool { return strings.Contains(p.Stdout.String()+p.Stderr.String(), want) })
-			p.Stop()
+			for range 2 { // each step can be repeated
+				p, want := start(line, empty), importSays(line)
+				await(p, want, func() bool { return strings.Contains(p.Stdout.String()+p.Stderr.String(), want) })
+				p.Stop()
+			}
 		case strings.Contains(line, " make-mirror "):
 			p, target := start(line, node), dialClient(t, etcd)
 			await(p, "the other side has the key", func() bool {

@@ -374,7 +374,7 @@ func (h hosts) checkDailyChanges(t *testing.T) {
 	second.mustRun("sed", "-i", "/^data-dir/c data-dir = /srv/doozer", "/etc/doozer/doozerd.conf")
 	h.expect(false, check, "ReadWritePaths=")
 	h.expect(false, "ssh 10.0.0.2 sudo doozerd join - <prod.cluster", "#another-data-directory")
-	second.mustRun("sh", "-ec", printed.Block(t, "maintenance.md", "ReadWritePaths"))
+	second.mustRun("sh", "-ec", strings.Repeat(printed.Block(t, "maintenance.md", "ReadWritePaths"), 2))
 	h.runOwnRoll("2", "") // the journal of the old directory still has its port
 	second.mustRun("ls", "/srv/doozer/id")
 

@@ -106,6 +106,23 @@ func guideCommands(t *testing.T, from, to string) (lines []string) {
 	return lines
 }
 
+// checkSecondRun repeats lines of the guide. No process, file or user may change.
+func (h hosts) checkSecondRun(t *testing.T, lines []string) {
+	t.Helper()
+	state := func() (all []string) {
+		for _, addr := range nodeHosts {
+			all = append(all, h.at[addr].show("MainPID"), h.at[addr].mustRun("sh", "-c", "sha256sum /etc/doozer/*"))
+		}
+		return append(all, h.at[firstHost].mustRun("sh", "-ec",
+			"cd "+home+"; sha256sum prod.cluster web.client .doozer-client; doozer -t 60 walk '/ctl/user/*'"))
+	}
+	first := state()
+	for _, line := range lines {
+		h.expect(true, line, "")
+	}
+	assert.Equal(t, first, state())
+}
+
 // The guide leads from the installed package to a user's first write in at most 8 commands.
 func TestSetupUnderSystemd(t *testing.T) {
 	t.Parallel()
@@ -119,6 +136,7 @@ func TestSetupUnderSystemd(t *testing.T) {
 		}
 		h.expect(true, line, "")
 	}
+	h.checkSecondRun(t, lines)
 	h.expect(true, "doozer get /web/greeting", "hello")
 	h.expect(false, "doozer -client-file web.client put /other 1", "permission denied")
 	h.expect(false, "sudo doozer -a 10.0.0.2 -tlsca /etc/doozer/ca.pem get /web/greeting", "permission denied")

@@ -17,6 +17,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/test/kit/apiserver"
+	"github.com/ha/doozer/internal/test/kit/printed"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -61,6 +62,16 @@ func TestWithAPIServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(newNamespace(t, config, name)) })
 	}
+
+	setups := 0
+	printed.Scripts(t, "../../..", printed.InKubernetes, func(setup printed.Setup, script string) {
+		setups++
+		name := fmt.Sprint("twice-", setups)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testSecondRun(newNamespace(t, config, name), setup.Given, script)
+		})
+	})
 }
 
 // trackChart makes go's test cache run the test again after a change of a file that only the tools

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,7 +68,7 @@ func testPodsOfManifests(k *tools) {
 	all = append(all, c.begin(nodes, 3), c.begin(nodes, 4))
 	c.ready(all[3:]...)
 	c.keeps(3)
-	for _, command := range c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add .*)`) {
+	for _, command := range slices.Repeat(c.inManual(`kubectl exec doozer-0 -c doozerd -- (doozer members add .*)`), 2) {
 		c.succeeds(c.inPod(all[0], strings.Fields(command[1])...))
 	}
 	c.keeps(5)

@@ -8,9 +8,9 @@ import (
 	"github.com/bmizerany/assert"
 )
 
-// TestDocsNameTests checks that each test exists that a page, or a comment of the packages with
-// proofs, names.
-func TestDocsNameTests(t *testing.T) {
+// testNames returns the names of all tests in the repository.
+func testNames(t *testing.T) map[string]bool {
+	t.Helper()
 	tests := map[string]bool{}
 	defined := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	for _, path := range files(t, "_test.go") {
@@ -18,7 +18,13 @@ func TestDocsNameTests(t *testing.T) {
 			tests[m[1]] = true
 		}
 	}
+	return tests
+}
 
+// TestDocsNameTests checks that each test exists that a page, or a comment of the packages with
+// proofs, names.
+func TestDocsNameTests(t *testing.T) {
+	tests := testNames(t)
 	check := func(path string, named *regexp.Regexp) {
 		for _, m := range named.FindAllStringSubmatch(read(t, path), -1) {
 			if !tests[m[1]] {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
 
@@ -71,5 +73,30 @@ func TestTransferPlanKeepsDenials(t *testing.T) {
 		got := n.ask(userPassword, "GET", "/v1/transfer-plan?from=/d/keys&"+query, "")
 		assert.Equal(t, status, got.status, query, got.body)
 		assert.T(t, !strings.Contains(got.body, "job"), query, got.body)
+	}
+}
+
+// The undo of a move is a move, too.
+func TestUndoPlanKeepsDenials(t *testing.T) {
+	for rules, status := range map[string]int{
+		"read /d/**\nnone /d/keys": http.StatusConflict,
+		"read /d/**\nnone /d/*":    http.StatusOK,
+	} {
+		w := newWriter(t, store.Config{})
+		w.set("/ctl/format", "4")
+		w.set("/ctl/user/job", rules)
+		w.set("/d/open/tls", "private")
+		mark := (&undo.Transfer{From: "/d/open", To: "/d/keys", Move: true}).Mark()
+		fields := origin.AppendTag(origin.AppendNote(nil, mark.Note("")), mark.Tag())
+		rev := w.apply(store.EncodeTxn([]store.Step{
+			{Kind: store.Set, Path: "/d/keys/tls", Value: []byte("private"), Fields: fields},
+			{Kind: store.Del, Path: "/d/open/tls", Rev: store.Clobber, Fields: fields},
+		}))
+		n := newGuardedNode(t, w.Store)
+		n.setRules("write /**")
+
+		got := n.ask(userPassword, "GET", fmt.Sprint("/v1/undo-plan?path=/&change=", rev), "")
+		assert.Equal(t, status, got.status, rules, got.body)
+		assert.Equal(t, status == http.StatusConflict, strings.Contains(got.body, "undo -expose"), got.body)
 	}
 }

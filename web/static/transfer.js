@@ -89,7 +89,7 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
   /** @param {any} err why the node has made no plan */
   function showRefusal(err) {
     const exposes = err.error === "REV_MISMATCH";
-    const exposure = `This would expose a forbidden file: ${err.detail}.`;
+    const exposure = `This could expose a forbidden file: ${err.detail}.`;
     preview.replaceChildren(element("p", "notice", exposes ? exposure : explain(err)));
     if (!exposes) return;
     const accept = () => askForPlan(exposure);

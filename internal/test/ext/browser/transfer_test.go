@@ -188,7 +188,7 @@ func TestBrowserRefusesToExposeFiles(t *testing.T) {
 	b := browseAsUser(t, w, "write /**", "#/app/keys")
 	b.press("Move")
 	b.typed(".confirm input", "/app/public\r")
-	b.untilSays(".preview", "This would expose a forbidden file: a user could read /app/public/tls")
+	b.untilSays(".preview", "This could expose a forbidden file: a user could read /app/public/tls")
 	b.press("Expose the files, and preview")
 	b.untilSays(".warnings", "a user could read /app/public/tls")
 	b.press("Move 1 file")

@@ -30,6 +30,7 @@ type shared struct {
 	cfg     *Config // A pointer keeps the secrets out of the output of %s for a Client.
 	cleanup cleanupTimer
 	copies  copyKeepers
+	runs    electionRuns
 }
 
 // Dial connects to a cluster. uri is one or more node addresses ("host:port,host:port"; the default
@@ -100,8 +101,11 @@ func (c *Client) Durable() *Client {
 
 // Close closes the connection. Calls and watches that are still open return [ErrClosed], and so do all
 // later ones. The client's mirrors end. The result is always nil.
+//
+// Close first stops the calls of [Election.Run], and waits up to 4 s until they have resigned. If a leader's
+// function takes longer, Close returns, and the client stays open until that leader has resigned.
 func (c *Client) Close() error {
-	c.conns.Close()
+	c.closeAfterRuns()
 	return nil
 }
 

@@ -159,7 +159,7 @@
 // A [Registration] has its own session, and replaces it when it is lost. A lock must not do that.
 //
 // All of these end with the client. Close sessions and registrations first. Otherwise the cluster
-// keeps their files and locks until the lease ends.
+// keeps their files and locks until the lease ends. Only [Election.Run] resigns by itself.
 //
 // # Secrets, TLS and names
 //

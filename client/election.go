@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,10 +180,12 @@ func (e *Election) awaitOther(ctx context.Context, l Leader) (err error) {
 
 func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: %w", e.path, err) }
 
-// Run takes part in the election until ctx ends. Whenever it wins, it calls f, and joins again
-// after that with a new session. The context of f ends when the leadership does, and its cause is
-// the reason. f must return soon after that, because Run does not join again before. If f returns
-// earlier, Run resigns. A candidate that waits keeps its place during an outage.
+// Run takes part in the election until ctx ends or the client is closed. Whenever it wins, it calls f,
+// and joins again after that with a new session. A candidate that waits keeps its place during an outage.
+//
+// The context of f ends when the leadership is lost or Run has to stop, and its cause is the reason. f
+// must return soon after that. Run resigns only after f has returned, and ends that context first. It
+// cannot wait for goroutines that f leaves behind, so f has to wait for them.
 //
 // If f returns an error while it leads, Run returns that error, wrapped. An error after the loss of
 // the leadership does not end Run, nor does one for which a read cannot confirm that the leadership
@@ -192,10 +195,14 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // after the end of ctx. After such an outage the old candidate stays in the queue until its lease ends,
 // and Run may wait for that.
 func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Context, l *Leadership) error) error {
+	given := ctx
+	ctx, end := e.client.beginRun(ctx)
+	defer end()
+
 	for round := 0; retry.Sleep(ctx, retry.Backoff(round, time.Second)); round++ {
 		begun := time.Now()
 		last, err := e.runTerm(ctx, value, f)
-		if last {
+		if last && !errors.Is(context.Cause(ctx), ErrClosed) {
 			return e.wrapError(err)
 		}
 		if time.Since(begun) > retry.StableAfter {
@@ -207,7 +214,7 @@ func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Con
 		}
 		e.client.cfg.Log.Debug("out of office", "election", e.path, "err", err)
 	}
-	return e.wrapError(ctx.Err())
+	return e.wrapError(cmp.Or(given.Err(), ErrClosed))
 }
 
 // runTerm takes part in the election once. last is true if Run must return err.
@@ -234,6 +241,11 @@ func (e *Election) runTerm(
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(l.Context(), func() { end(l.Err()) })()
+	defer context.AfterFunc(ctx, func() {
+		if errors.Is(context.Cause(ctx), ErrClosed) {
+			l.stop(ErrClosed) // f may wait for l.Done. The queue entry stays until the session ends
+		}
+	})()
 	err = f(ctx, l)
 	return err != nil && l.isHeld(ctx), err
 }

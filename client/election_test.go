@@ -153,3 +153,24 @@ func TestElectionRun(t *testing.T) {
 		noneLeft(t)
 	})
 }
+
+// A leader whose client is closed keeps its session beyond the lease, until its function returns.
+func TestCloseKeepsLeadershipUntilWorkEnds(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		node := startCluster(t, 1, steadyConfig())[0]
+		c := dialClient(t, Config{SessionLease: 6 * time.Second}, node.Started.Addr)
+		err := c.Election("/leader").Run(t.Context(), nil, func(ctx context.Context, l *Leadership) error {
+			c.Close()
+			assert.Equal(t, []error{ErrClosed, ErrClosed}, []error{context.Cause(ctx), l.Err()})
+			time.Sleep(time.Minute)
+			_, err := c.Commit(t.Context(), l.Check(new(Txn).Set("/last", Clobber, nil)))
+			assert.Equal(t, nil, err)
+			return ctx.Err()
+		})
+		assert.T(t, errors.Is(err, ErrClosed), err)
+		assert.Equal(t, 0, node.countWaiting("/leader"))
+		_, _, err = c.Get(t.Context(), "/last")
+		assert.T(t, errors.Is(err, ErrClosed), err)
+		noneLeft(t)
+	})
+}

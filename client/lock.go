@@ -105,7 +105,7 @@ func (s *Session) acquireLock(
 
 	s.startBackground(func() {
 		l.watchFile()
-		if errors.Is(endReason(l.ctx), ErrClosed) {
+		if errors.Is(endReason(l.ctx), ErrClosed) && errors.Is(endReason(s.ctx), ErrClosed) {
 			s.client.cfg.mistakes.warnOfKind("a client was closed before its session, so a lock stays until "+
 				"the session's lease ends: call Session.Close first", "path", path)
 		}

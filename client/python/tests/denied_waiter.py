@@ -4,6 +4,7 @@ import logging
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from typing import Callable
 
 from stalls import ignore_stalls, skip
@@ -34,7 +35,7 @@ url, admin_secret, secret, secret_line, other_line = sys.argv[1:]
 admin, threads, allowed = doozer.Client(url, secret=admin_secret, timeout=3600), ThreadPoolExecutor(), f"{secret_line}\nwrite /l/**"
 until(lambda: any(file.text != "0" for file in admin.walk("/ctl/format").files))
 admin.set("/ctl/user/app", allowed)
-rival, session = admin.session(lease=86400), doozer.Client(url, secret=secret, timeout=3600).session(lease=86400)
+rival, session = admin.session(lease=timedelta(days=1)), doozer.Client(url, secret=secret, timeout=3600).session(lease=timedelta(days=1))
 
 for refusing in (f"{secret_line}\nwrite /other/**", f"{other_line}\nwrite /l/**"):
     holder, waiter = rival.lock("/l"), threads.submit(session.lock, "/l")

@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from typing import Any, Callable
 
 from stalls import ignore_stalls, skip
@@ -86,7 +87,7 @@ def main() -> None:
         check_early_expiry(doozer.Client(sys.argv[1], timeout=60), check)
     check_lost_deletion(db)
     outage = hold_renewals(db)
-    plain, rival = db.session(), db.session(100 * LEASE)
+    plain, rival = db.session(), db.session(timedelta(seconds=100 * LEASE))
     session, closed, deleted = (db.session(persistent=True) for _ in range(3))
     registration = db.register("/s", "a", "x")
     session.set("/s/b", "")

@@ -5,6 +5,7 @@ import logging
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from typing import Callable
 from urllib.request import ProxyHandler, build_opener
 
@@ -47,7 +48,7 @@ def repeat_and_release() -> None:
 ignore_stalls()
 logging.getLogger("doozer").setLevel(logging.ERROR)
 THREADS, db, other = ThreadPoolExecutor(), doozer.Client(sys.argv[1], timeout=60), doozer.Client(sys.argv[1], timeout=3600)
-session = db.session(lease=86400)
+session = db.session(lease=timedelta(days=1))
 for abandon in (give_up, repeat_and_release):
     abandon()
     control("resume")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import logging
 import queue
 import sys
@@ -137,9 +138,86 @@ async def check_tasks() -> None:
     assert asyncio.all_tasks() == {asyncio.current_task()}
 
 
+async def check_left_tasks() -> None:
+    """The end of a term cancels the tasks that descend from its work. It spares those of the library and of the rest of the program."""
+    left: list[asyncio.Task[Any]] = []
+    kept: list[Any] = []
+    cleaned = asyncio.Event()
+
+    async def start_child() -> None:
+        left.append(asyncio.create_task(asyncio.Event().wait()))
+
+    async def clean_up() -> None:
+        try:
+            await asyncio.Future()
+        finally:
+            await start_child()
+            await asyncio.wait_for(db.set("/left", "cleaned"), 60)
+            cleaned.set()
+
+    async def work(_: doozer.AsyncLock) -> None:
+        if kept:
+            raise KeyError("the second term")
+        kept.extend([await db.mirror("/left"), await db.session(LEASE)])
+        kept.append(contextvars.Context().run(asyncio.create_task, asyncio.Event().wait()))
+        await asyncio.create_task(start_child())
+        await asyncio.gather(clean_up(), deny())
+
+    async with doozer.AsyncClient(URL, timeout=60) as db:
+        other = asyncio.create_task(asyncio.Event().wait())
+        result = await asyncio.gather(db.lead("/leaving", work, lease=LEASE), return_exceptions=True)
+        assert isinstance(result[0], KeyError) and cleaned.is_set() and [task.cancelled() for task in left] == [True, True]
+        mirror, session, detached = kept
+        await mirror.wait(await db.set("/left", "live"))
+        assert not any([await job.join(0) for job in session._jobs]) and detached.cancel() and other.cancel()
+
+
+async def deny() -> None:
+    """Fail as a write does that a rule forbids."""
+    await asyncio.sleep(0)
+    raise doozer.Denied("a rule", status=403)
+
+
+async def check_groups() -> None:
+    """Denials in nested task groups lead to the next term, and a bug among them ends the call. No cleanup of a gather is interrupted."""
+    events: list[str] = []
+    works = asyncio.Event()
+
+    async def fail_in_group() -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(deny())
+
+    async def fail(_: doozer.AsyncLock) -> None:
+        events.append("term")
+        async with asyncio.TaskGroup() as group:
+            group.create_task(fail_in_group())
+            try:
+                await asyncio.Future()
+            finally:
+                assert len(events) == 1
+
+    async def clean_up() -> None:
+        try:
+            works.set()
+            await asyncio.Future()
+        finally:
+            await asyncio.wait_for(db.set("/gathered", ""), 60)
+            events.append("cleaned")
+
+    async with doozer.AsyncClient(URL, timeout=60) as db:
+        result = await asyncio.gather(db.lead("/groups", fail, lease=LEASE), return_exceptions=True)
+        assert "AssertionError" in repr(result[0]) and events == ["term", "term"], result
+        call = asyncio.create_task(db.lead("/groups", lambda _: asyncio.gather(asyncio.Event().wait(), clean_up()), lease=LEASE))
+        await works.wait()
+        call.cancel()
+        await asyncio.wait([call])
+        assert events[-1] == "cleaned"
+
+
 logging.getLogger("doozer").setLevel(logging.ERROR)
 with doozer.Client(URL, timeout=60) as admin, ThreadPoolExecutor() as pool:
     for check in check_terms, check_close, check_errors:
         check(pool)
-    asyncio.run(check_tasks(), debug=False)
+    for async_check in [check_tasks, check_left_tasks, *([check_groups] if hasattr(asyncio, "TaskGroup") else [])]:
+        asyncio.run(async_check(), debug=False)
 print("all is well")

@@ -16,6 +16,7 @@ import threading
 import time
 import warnings
 from collections.abc import Iterator
+from datetime import timedelta
 from logging.handlers import BufferingHandler
 from types import SimpleNamespace
 from typing import Any, Callable
@@ -51,11 +52,14 @@ class Scene:
         self.register_until(lambda _: result, "/ctl/unhealthy/services/api/a")
         wait_until(lambda: LOG.buffer)
 
-    def drain(self, seconds: float) -> None:
-        """Drain a server without the wait."""
+    def drain(self, seconds: float | timedelta) -> None:
+        """Drain a server without the wait. It leaves the list even if the time is wrong."""
         server = self.db.register("/services/api", "a", "a:1")
         with mock.patch.object(type(server._runtime), "sleep", mock.AsyncMock()):
-            server.drain(seconds)
+            try:
+                server.drain(seconds)
+            finally:
+                assert not self.db.walk("/services/api").files
 
     def lock(self, timeout: Any = None) -> Any:
         """Take a lock, and release it."""
@@ -104,6 +108,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a directory with a slash", lambda s: s.db.walk("/dir/"), DoozerError, "bad path"),
     ("a neighbor of a mirror's path", lambda s: s.db.mirror("/flags").get("/flags2"), DoozerError, "can never have '/flags2'"),
     ("one star for two", lambda s: s.db.mirror("/dir/*").get("/dir/sub/file"), DoozerError, "can never have"),
+    ("a path outside many stars", lambda s: s.db.mirror("/*/*/*").get("/a/b/c/d"), DoozerError, "can never have"),
     ("an empty glob for walk", lambda s: s.db.walk(""), DoozerError, "all files"),
     ("an empty glob for watch", lambda s: enter(s.db.watch("")), DoozerError, "all files"),
     ("an empty glob for follow", lambda s: next(s.db.follow("")), DoozerError, "all files"),
@@ -138,14 +143,14 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a relative path in a mirror", lambda s: s.db.mirror("/dir/**").get("sub/file"), DoozerError, "slash"),
     ("a relative path in a check", lambda s: s.db.mirror("/dir/**", check=lambda view: view.get("file")), doozer.Rejected, "slash"),
     # Milliseconds for seconds
-    ("ms for the client", lambda _: doozer.Client(URL, timeout=5000), WARNING, "for 5000 ms, write 5"),
-    ("ms for send", lambda s: s.db.send([put("/sent", "")], True, 1500), WARNING, "write 1.5"),
-    ("ms for lease", lambda s: enter(s.db.session(10000)), ValueError, "write 10"),
-    ("ms for the start of a mirror", lambda s: s.db.mirror("/file", wait=3000), ValueError, "write 3"),
-    ("ms for discover", lambda s: s.db.discover("/services/www", wait=3000), ValueError, "write 3"),
-    ("ms for drain", lambda s: s.drain(5000), ValueError, "write 5"),
-    ("ms for a health check", lambda _: HealthCheck.tcp("a:1", interval=5000), ValueError, "write 5"),
-    ("-1 for no limit", lambda s: s.session.wait_lost(-1), ValueError, "pass None"),
+    ("ms for lease", lambda s: enter(s.db.session(3601)), ValueError, "timedelta(seconds=3601)"),
+    ("ms as text for lease", lambda s: enter(s.db.session("30000")), ValueError, "at most 3600"),
+    ("ms for a leader's lease", lambda s: s.db.lead("/lock", print, lease=30000), ValueError, "at most 3600"),
+    ("ms for the start of a mirror", lambda s: s.db.mirror("/file", wait=5000), ValueError, "at most 3600"),
+    ("ms for discover", lambda s: s.db.discover("/services/www", wait=5000), ValueError, "at most 3600"),
+    ("ms for drain", lambda s: s.drain(5000), ValueError, "at most 3600"),
+    ("ms for a health check", lambda _: HealthCheck.tcp("a:1", interval=5000), ValueError, "at most 3600"),
+    ("ms for the timeout of a check", lambda _: HealthCheck.tcp("a:1", timeout=4321), ValueError, "at most 3600"),
     # Swapped arguments, and those of a sister call
     ("a value for a path", lambda s: s.db.set("on", "/flag"), DoozerError, "slash"),
     ("an address for a name", lambda s: LOG.flush() or s.register(name="10.0.0.1:80", value="a"), WARNING, "no port"),
@@ -156,6 +161,7 @@ SLIPS: list[tuple[str, Callable[[Scene], object], type[Exception] | None, str]] 
     ("a ttl for durable", lambda s: s.db.set("/ttl", "", None, 60), TypeError, "durable is True or False"),
     ("a default for rev", lambda s: s.db.get("/new", "default"), DoozerError, "rev is"),
     ("a time for now", lambda s: s.db.delete("/new", now=5), TypeError, "now is True or False"),
+    ("a text for now", lambda s: s.db.delete("/new", now="false"), TypeError, "now is True or False"),
     ("a timeout for local", lambda s: s.db.get("/file", None, 5), TypeError, "local is True or False"),
     ("a callback for watch", lambda s: s.db.watch("/dir/**", print), DoozerError, "rev is"),
     ("a check for save", lambda s: s.db.mirror("/dir/**", len), TypeError, "save is"),
@@ -208,8 +214,19 @@ def use_rightly(s: Scene) -> None:
     for seconds in 1000, 3000, 30000, 86400:
         s.db.set("/ttl", "", durable=False, ttl=seconds)
     s.db.mirror("/file").wait(1, 5000)
-    enter(s.db.session(3000))
-    for glob in "/dir/**", "/dir/*/*", "/**/n?ne", "/*/s*/*o*", "/dir/sub/none", "/dir", "/":
+    assert not s.session.wait_lost(-1)  # A computed time may have run out.
+    doozer.Client(URL, timeout=5000).close()
+    for short_or_typed in 1000, 3600, timedelta(seconds=5000), timedelta(hours=8):
+        with s.db.session(short_or_typed) as session:
+            assert session._lease == HealthCheck(bool, short_or_typed, short_or_typed).interval
+        s.db.mirror("/file", wait=short_or_typed)
+        s.drain(short_or_typed)
+    s.db.mirror("/file", wait=float("inf"))
+    s.db.get("/file", local=True)
+    assert s.db.mirror("/file", check=lambda _: {"on": False}).value == {"on": False}
+    with doozer.Client(URL.replace("http", "https"), tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)), s.db.watch("/file"):
+        assert closed(doozer.Client(URL, timeout=60)).get("/file").rev
+    for glob in "/dir/**", "/dir/*/*", "/**/n?ne", "/*/s*/*o*", "/*/*/*", "/dir/sub/none", "/dir", "/":
         assert s.db.mirror(glob).get("/dir/sub/none") is None
     assert s.db.mirror("/dir/**", check=lambda view: view.get("/dir/none")).value is None
     assert s.db.discover("/services/future").active == s.db.walk("/future").files == []

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Coroutine, Generator, Sequence
 from typing import Any, Callable, Generic, TypeVar, overload
 
-from ._candidate import BaseCandidate
+from ._candidate import BaseCandidate, stop_candidates
 from ._choice import LOOK_JOB
 from ._client import Entry, File, Stat, Step, Walk
 from ._environment import find_cluster
@@ -24,8 +24,10 @@ from ._runtime import Work
 from ._saved_copy import FilePath
 from ._service import BaseService, Instances, ServiceParser, glob_of_service
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
+from ._slips import Seconds
 from ._stream import Change
 from ._tasks import HANDSHAKE_JOB, OPEN_JOB, Tasks
+from ._term_tasks import current_term
 from ._values import Value, encode
 from ._watch import BaseWatch, Follower
 
@@ -195,16 +197,16 @@ class AsyncClient(RegisteringClient, _Closing):
 
     @overload
     def mirror(
-        self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., *, check: CheckOf[_V]
+        self, glob: str = ..., save: FilePath | None = ..., wait: Seconds | None = ..., *, check: CheckOf[_V]
     ) -> Opening[AsyncCheckedMirror[_V]]: ...
 
     @overload
-    def mirror(self, glob: str, save: FilePath | None, wait: float | None, check: CheckOf[_V]) -> Opening[AsyncCheckedMirror[_V]]: ...
+    def mirror(self, glob: str, save: FilePath | None, wait: Seconds | None, check: CheckOf[_V]) -> Opening[AsyncCheckedMirror[_V]]: ...
 
     @overload
-    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Opening[AsyncMirror]: ...
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: Seconds | None = ..., check: None = ...) -> Opening[AsyncMirror]: ...
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Opening[AsyncMirror]:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: Seconds | None = None, check: Check | None = None) -> Opening[AsyncMirror]:
         """Return a live copy of the files that match glob. See Client.mirror.
 
         save is the path of a local file. The mirror keeps a copy there, and can start from it during an outage.
@@ -217,7 +219,7 @@ class AsyncClient(RegisteringClient, _Closing):
 
         return Opening(self._open(begin), "AsyncClient.mirror")
 
-    def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Opening[AsyncService]:
+    def discover(self, service: str, save: FilePath | None = None, wait: Seconds | None = None) -> Opening[AsyncService]:
         """Return the live list of the servers that are registered in a directory, such as /services/www. See Client.discover."""
 
         async def begin() -> AsyncService:
@@ -227,7 +229,7 @@ class AsyncClient(RegisteringClient, _Closing):
 
         return Opening(self._open(begin), "AsyncClient.discover")
 
-    def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
+    def session(self, lease: Seconds | None = None, label: str = "", persistent: bool = False) -> Opening[AsyncSession]:
         """Begin a session, which can own files and locks. See Client.session."""
 
         async def begin() -> AsyncSession:
@@ -247,11 +249,11 @@ class AsyncClient(RegisteringClient, _Closing):
 
         return Opening(self._open(begin), "AsyncClient.register")
 
-    async def lead(self, path: str, work: Callable[[AsyncLock], Awaitable[object]], value: Value = "", lease: int | None = None) -> None:
+    async def lead(self, path: str, work: Callable[[AsyncLock], Awaitable[object]], value: Value = "", lease: Seconds | None = None) -> None:
         """Take part in the election at path, and run work in a task each time that this program becomes the leader. See Client.lead.
 
-        That task is cancelled when the leadership ends. To stop, cancel this call or close the client. The call then cancels the task,
-        waits for its end, and resigns.
+        That task is cancelled when the leadership ends. However it ends, the tasks that it has started, directly or not, are cancelled
+        next, and the program resigns only after their end. To stop, cancel this call or close the client.
         """
         if not callable(work):
             raise TypeError(f"work is an async function that takes the leadership, not {type(work).__name__}")
@@ -277,7 +279,7 @@ class AsyncClient(RegisteringClient, _Closing):
 
         async def close_all(caller: object) -> None:
             self._end_observers()
-            await self._tasks.finish_all([candidate.stop_and_wait(caller) for candidate in self._candidates])
+            await stop_candidates(self._candidates, caller)
             await self._tasks.stop_jobs(OPEN_JOB)
             await self._tasks.finish_all([opened.close() for opened in self._opened])
             await self._sharing.settle()
@@ -285,13 +287,13 @@ class AsyncClient(RegisteringClient, _Closing):
             await self._tasks.stop_jobs(HANDSHAKE_JOB)
             self._nodes.close_idle()
 
-        await self._runtime.finish(close_all(self._runtime.caller()))
+        await self._runtime.finish(close_all(current_term()))
 
 
 class _Candidate(BaseCandidate):
     _client: AsyncClient
 
-    def __init__(self, client: AsyncClient, path: str, value: Value, lease: int | None, work: Callable[[AsyncLock], Awaitable[object]]) -> None:
+    def __init__(self, client: AsyncClient, path: str, value: Value, lease: Seconds | None, work: Callable[[AsyncLock], Awaitable[object]]) -> None:
         super().__init__(client, path, value, lease)
         self._call = work
 
@@ -305,13 +307,13 @@ class _Candidate(BaseCandidate):
         assert isinstance(leadership, AsyncLock)
 
         async def work(lock: AsyncLock) -> None:
-            self._worker = self._runtime.caller()
             result = self._call(lock)
             if not inspect.isawaitable(result):
                 raise TypeError("work is an async function: a function that blocks needs doozer.Client")
             await result
 
-        await self._client._tasks.run_until(work(leadership), leadership.wait_lost())
+        self._worker = leadership
+        await self._client._tasks.run_term(leadership, work(leadership), leadership.wait_lost(), leadership._give_up)
 
 
 class _Changes(_Closing):
@@ -593,7 +595,7 @@ class AsyncRegistration(BaseRegistration, _Closing):
 
     client: AsyncClient
 
-    async def drain(self, seconds: float) -> None:
+    async def drain(self, seconds: Seconds) -> None:
         """End the registration, and then sleep for seconds, so that the server's callers notice. Stop serving only after this call."""
         await self._drain(seconds)
 

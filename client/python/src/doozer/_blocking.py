@@ -15,7 +15,7 @@ from typing import Callable, Generic, TypeVar, overload
 
 from ._attempts import Attempts
 from ._blocking_nodes import BlockingNodes
-from ._candidate import BaseCandidate
+from ._candidate import BaseCandidate, stop_candidates
 from ._cleanup import shared_deadline
 from ._client import Entry, File, Stat, Step, Walk
 from ._environment import find_cluster
@@ -27,13 +27,14 @@ from ._registration import BaseRegistration, RegisteringClient, service_path
 from ._saved_copy import FilePath
 from ._service import BaseService, ServiceParser, glob_of_service
 from ._session import BaseLock, BaseSession, Leader, SessionState, await_other_leader, read_leader
+from ._slips import Seconds
 from ._stream import Change
 from ._threads import Threads, run_blocking
 from ._values import Value, encode
 from ._watch import BaseWatch, Follower
 from ._weak import WeakBag
 
-_C = TypeVar("_C", bound="_Candidate | _Changes | Mirror | Session | Registration")
+_C = TypeVar("_C", bound="_Changes | Mirror | Session | Registration")
 _S = TypeVar("_S", bound="Client")
 _M = TypeVar("_M", bound="Mirror")
 _V_co = TypeVar("_V_co", covariant=True)
@@ -60,7 +61,8 @@ class Client(RegisteringClient):
         super().__init__(urls, secret, tls, timeout, Threads())
         self.nodes: BlockingNodes = BlockingNodes(self._nodes)
         # The objects that close has to close. Weak references suffice, because the thread of a running object keeps it alive.
-        self.__opened: WeakBag[_Candidate | _Changes | Mirror | Session | Registration] = WeakBag()
+        self.__opened: WeakBag[_Changes | Mirror | Session | Registration] = WeakBag()
+        self.__candidates: WeakBag[_Candidate] = WeakBag()
 
     @classmethod
     def from_file(cls, path: str | os.PathLike[str] | None = None, timeout: float = 10.0) -> Client:
@@ -167,15 +169,15 @@ class Client(RegisteringClient):
         return self.__open(lambda: _Follower(self, glob)).changes()
 
     @overload
-    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., *, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: Seconds | None = ..., *, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
 
     @overload
-    def mirror(self, glob: str, save: FilePath | None, wait: float | None, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
+    def mirror(self, glob: str, save: FilePath | None, wait: Seconds | None, check: CheckOf[_V]) -> CheckedMirror[_V]: ...
 
     @overload
-    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: float | None = ..., check: None = ...) -> Mirror: ...
+    def mirror(self, glob: str = ..., save: FilePath | None = ..., wait: Seconds | None = ..., check: None = ...) -> Mirror: ...
 
-    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> Mirror:
+    def mirror(self, glob: str = "/**", save: FilePath | None = None, wait: Seconds | None = None, check: Check | None = None) -> Mirror:
         """Return a live copy of the files that match glob, as soon as it is complete. Use it in a with statement, or close it.
 
         save is the path of a local file in which the mirror keeps a private copy. If no node answers within wait seconds, the mirror starts
@@ -189,7 +191,7 @@ class Client(RegisteringClient):
         """
         return self.__open(lambda: (Mirror if check is None else CheckedMirror)(self, glob, save, wait, check))
 
-    def discover(self, service: str, save: FilePath | None = None, wait: float | None = None) -> Service:
+    def discover(self, service: str, save: FilePath | None = None, wait: Seconds | None = None) -> Service:
         """Return the live list of the servers of a service, such as "www" or its directory "/services/www".
 
         Use it in a with statement, or close it. It is a mirror of the directory, and save and wait work as in Client.mirror.
@@ -198,11 +200,12 @@ class Client(RegisteringClient):
         run_blocking(found._check_directory())
         return found
 
-    def session(self, lease: int | None = None, label: str = "", persistent: bool = False) -> Session:
+    def session(self, lease: Seconds | None = None, label: str = "", persistent: bool = False) -> Session:
         """Begin a session, which can own files and locks. Use it in a with statement, or close it.
 
-        lease is how many seconds the session lives after its last renewal, up to a day. It defaults to the cluster's lease. label tells
-        operators whose session it is. It defaults to the program's name, its process id and the machine's name.
+        lease is how many seconds the session lives after its last renewal: a number up to 3600, or a timedelta up to a day. It defaults to
+        the cluster's lease. label tells operators whose session it is. It defaults to the program's name, its process id and the machine's
+        name.
 
         A persistent session ends only when the cluster ends it or the program closes it. While no node answers, it is "in doubt": it loses
         the locks that it holds, keeps its files and its places in the queues of locks, and continues to send renewals.
@@ -221,20 +224,23 @@ class Client(RegisteringClient):
         return self.__open(lambda: Registration(self, service_path(service, name), encode(value), check, background))
 
     def lead(
-        self, path: str, work: Callable[[Lock], object], value: Value = "", lease: int | None = None, stop: threading.Event | None = None
+        self, path: str, work: Callable[[Lock], object], value: Value = "", lease: Seconds | None = None, stop: threading.Event | None = None
     ) -> None:
         """Take part in the election at path, and call work in this thread each time that this program becomes the leader.
 
         work gets the leadership as a Lock, and has to return soon after its attribute held becomes false: see Lock.wait_lost. When work
-        returns, the program resigns, and campaigns again. Other clients can read value, such as an address. lease is as in Client.session.
+        ends, held becomes false, and the program resigns and campaigns again. The call cannot wait for threads that work leaves behind, so
+        work has to join them. Other clients can read value, such as an address. lease is as in Client.session.
 
         The call continues through outages, restores and denials. It resigns and returns after stop is set or the client is closed.
         It resigns and raises after KeyboardInterrupt or SystemExit, and after an error of work. Only Denied, and an error that an outage or
-        the end of the leadership can explain, are logged instead.
+        the end of the leadership can explain, are logged instead. So is an ExceptionGroup of such errors.
         """
         if not callable(work) or inspect.iscoroutinefunction(work):
             raise TypeError("work is a function that takes the leadership: an async function needs doozer.AsyncClient")
-        candidate = self.__open(lambda: _Candidate(self, path, value, lease, work))
+        candidate = _Candidate(self, path, value, lease, work)
+        self.__candidates.add(candidate)
+        self._check_open()  # From here on, close finds the candidate.
         if stop is not None and stop.is_set():
             return
         if stop is not None:
@@ -263,11 +269,12 @@ class Client(RegisteringClient):
         """
         self._is_closed = True
         self._end_observers()
-        # The callbacks run in reverse, so registrations close first. An open registration would replace a closed session.
+        # The callbacks run in reverse, so registrations close before sessions. An open registration would replace a closed session.
         with shared_deadline(), contextlib.ExitStack() as stack:
             stack.callback(self._nodes.close_idle)
             for opened in sorted(self.__opened.members(), key=lambda opened: isinstance(opened, Registration)):
                 stack.callback(opened.close)
+            run_blocking(stop_candidates(self.__candidates.members(), self._runtime.caller()))
 
     def __enter__(self: _S) -> _S:  # noqa: PYI019 typing.Self needs Python 3.11
         return self
@@ -279,7 +286,7 @@ class Client(RegisteringClient):
 class _Candidate(BaseCandidate):
     _client: Client
 
-    def __init__(self, client: Client, path: str, value: Value, lease: int | None, work: Callable[[Lock], object]) -> None:
+    def __init__(self, client: Client, path: str, value: Value, lease: Seconds | None, work: Callable[[Lock], object]) -> None:
         super().__init__(client, path, value, lease)
         self._call = work
 
@@ -293,15 +300,15 @@ class _Candidate(BaseCandidate):
 
     async def _work(self, leadership: BaseLock) -> None:
         assert isinstance(leadership, Lock)
-        self._call(leadership)
+        try:
+            self._call(leadership)
+        finally:
+            leadership._give_up()
 
     async def stop_at(self, event: threading.Event) -> None:
         while not self._done.is_set:
             if event.wait(_STOP_CHECK):
                 return self.stop()
-
-    def close(self) -> None:
-        run_blocking(self.stop_and_wait(self._runtime.caller()))
 
 
 class _Changes(ABC):
@@ -389,7 +396,7 @@ class Mirror(BaseMirror):
     After close, each read raises an error. A forked process inherits the files, and begins to follow their changes with its first read.
     """
 
-    def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: float | None = None, check: Check | None = None) -> None:
+    def __init__(self, client: Client, glob: str, save: FilePath | None = None, wait: Seconds | None = None, check: Check | None = None) -> None:
         super().__init__(client, glob, save, wait, check)
         # One lock for each process id. A child makes its own lock, because gevent may have patched threading since the fork.
         self._resuming: dict[int, threading.Lock] = {}
@@ -493,7 +500,7 @@ class Session(BaseSession):
 
     client: Client
 
-    def __init__(self, client: Client, lease: int | None = None, label: str = "", persistent: bool = False) -> None:
+    def __init__(self, client: Client, lease: Seconds | None = None, label: str = "", persistent: bool = False) -> None:
         super().__init__(client, persistent)
         run_blocking(self._begin(lease, label))
 
@@ -585,7 +592,7 @@ class Registration(BaseRegistration):
         super().__init__(client, path, value)
         run_blocking(self._begin(check, background))
 
-    def drain(self, seconds: float) -> None:
+    def drain(self, seconds: Seconds) -> None:
         """End the registration, and then sleep for seconds, so that the server's callers notice. Stop serving only after this call."""
         run_blocking(self._drain(seconds))
 

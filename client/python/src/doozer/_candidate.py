@@ -7,6 +7,7 @@ import logging
 import os
 import time
 from abc import ABC, abstractmethod
+from collections.abc import Iterable
 
 from ._attempts import Attempts, Backoff
 from ._client import BaseClient
@@ -14,6 +15,7 @@ from ._errors import OUTAGES, Denied, DoozerError
 from ._request import check_path
 from ._runtime import Flag
 from ._session import BaseLock, BaseSession
+from ._slips import Seconds
 from ._timeouts import GRACE
 from ._values import Value, encode
 
@@ -25,14 +27,20 @@ STOP_WAIT = 2 * GRACE  # seconds that the client's close waits for the work to e
 _FINAL_STATUSES = 400, 409, 413  # a node refuses the path, the value or the lease, so another campaign would fail too
 
 
+def _flatten(why: Exception) -> list[Exception]:
+    """Return the errors in an ExceptionGroup, as from a TaskGroup, or else the error itself. Before Python 3.11, a package has that class."""
+    members = getattr(why, "exceptions", None)
+    return [error for member in members for error in _flatten(member)] if members and isinstance(members, tuple) else [why]
+
+
 class BaseCandidate(ABC):
     """One call of lead. Each term has a new persistent session, so a waiting candidate keeps its place during an outage."""
 
-    def __init__(self, client: BaseClient, path: str, value: Value, lease: int | None) -> None:
+    def __init__(self, client: BaseClient, path: str, value: Value, lease: Seconds | None) -> None:
         check_path(path)
         self._client, self._path, self._value, self._lease = client, path, encode(value), lease
         self._runtime, self._process = client._runtime, os.getpid()
-        self._worker = self._runtime.caller()  # the thread or task that runs the work
+        self._worker = self._runtime.caller()  # the thread that runs the work; with asyncio, the term whose tasks run it
         self._stopped, self._done = Flag(self._runtime), Flag(self._runtime)
         self._attempts = Attempts(self._runtime)  # of the request that stop has to interrupt
         self._leadership: BaseLock | None = None
@@ -48,7 +56,7 @@ class BaseCandidate(ABC):
 
     @abstractmethod
     async def _work(self, leadership: BaseLock) -> None:
-        """Run the program's work. It has ended when this call returns or raises."""
+        """Run the program's work, and give the leadership up. The work has ended when this call returns or raises."""
 
     async def run(self) -> None:
         """Serve one term after the other until stop is called."""
@@ -92,16 +100,18 @@ class BaseCandidate(ABC):
         try:
             await self._work(leadership)
         except Exception as why:
-            if not isinstance(why, (Denied, *OUTAGES)) and await self._still_leads(leadership):
+            errors = _flatten(why)
+            can_pass = all(isinstance(error, (Denied, *OUTAGES)) for error in errors)
+            if not can_pass and await self._still_leads(leadership):
                 raise
-            self._log_problem("has lost its term, and campaigns again", why)
+            self._log_problem("has lost its term, and campaigns again", errors[0] if can_pass else why)
 
     async def _still_leads(self, leadership: BaseLock) -> bool:
         """Ask the cluster, because the lock learns of its loss later than a write that has failed for it."""
         with contextlib.suppress(DoozerError):
-            if leadership.held:
+            if leadership._is_granted and not self._stopped.is_set:
                 token = await leadership.session._find_place(self._path, self._client.timeout, self._new_attempts())
-                return token == leadership.token and leadership.held
+                return token == leadership.token and leadership._is_granted and not self._stopped.is_set
         return False
 
     def _log_problem(self, effect: str, why: Exception) -> None:
@@ -117,9 +127,13 @@ class BaseCandidate(ABC):
         if self._leadership is not None:
             self._leadership._give_up()
 
-    async def stop_and_wait(self, caller: object) -> None:
-        """Stop, and wait briefly for the resignation. The work itself cannot wait for it, nor can a forked process."""
-        if self._process == os.getpid():
-            self.stop()
-            if caller != self._worker:
-                await self._done.wait(STOP_WAIT)
+
+async def stop_candidates(candidates: Iterable[BaseCandidate], caller: object) -> None:
+    """Stop candidates, and wait briefly for their resignations. A candidate's work cannot wait for its own, nor can a forked process."""
+    own = [candidate for candidate in candidates if candidate._process == os.getpid()]
+    for candidate in own:
+        candidate.stop()
+    end = time.monotonic() + STOP_WAIT
+    for candidate in own:
+        if caller != candidate._worker:
+            await candidate._done.wait(max(0.0, end - time.monotonic()))

@@ -20,7 +20,7 @@ from ._request import NEW_RULES, Answer, Query, file_url, query_of_rules
 from ._runtime import Runtime
 from ._seen import SeenChanges
 from ._sharing import Sharing
-from ._slips import check_flag, check_steps, note_milliseconds
+from ._slips import check_flag, check_steps
 from ._values import ANY, Value, check_glob, check_rev, condition, decode, encode, lifetime_text, value_in
 from ._weak import WeakBag
 
@@ -151,7 +151,6 @@ class BaseClient:
     def __init__(self, urls: str | Sequence[str], secret: Value | None, tls: ssl.SSLContext | None, timeout: float, runtime: Runtime) -> None:
         if not isinstance(timeout, numbers.Real) or not timeout > 0:
             raise ValueError("timeout is a number of seconds above 0")
-        note_milliseconds("timeout", timeout)
         self._runtime: Runtime = runtime
         self._nodes: Nodes = Nodes(urls, secret, tls, runtime)
         weakref.finalize(self, self._nodes.close_idle)
@@ -240,7 +239,6 @@ class BaseClient:
 
     async def _send(self, steps: Sequence[Step], repeatable: bool, timeout: float | None, now: bool) -> int:
         check_steps(steps)
-        note_milliseconds("timeout", timeout)
         needs_new_rules = isinstance(steps, (list, tuple)) and any(map(_needs_new_rules, steps))
         query = _query_of_now(now) or (NEW_RULES if needs_new_rules else None)
         headers = {"Content-Type": "application/json"}

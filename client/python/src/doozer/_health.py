@@ -15,7 +15,7 @@ from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
 from ._http import exchange
 from ._runtime import Flag, Job, Runtime, Work
 from ._secret import SecretText
-from ._slips import check_seconds
+from ._slips import Seconds, seconds_of
 from ._threads import Threads, run_blocking
 
 log = logging.getLogger(__package__)
@@ -44,22 +44,21 @@ class HealthCheck:
     a subprocess.CompletedProcess with status 0. Any other result is a failure, and so is an exception, whose text becomes the reason.
 
     The service is checked interval seconds after the end of the check before. A healthy service becomes unhealthy after so many failures in
-    a row.
+    a row. An interval or a timeout above 3600 seconds has to be a timedelta.
 
     With AsyncClient, run can be an async function, which is cancelled when its time is over. Other functions run in a thread.
     """
 
-    def __init__(self, run: Callable[[float], object], interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> None:
+    def __init__(self, run: Callable[[float], object], interval: Seconds = 5.0, timeout: Seconds = 3.0, failures: int = 3) -> None:
         if not callable(run):
             raise TypeError(f"run is a function, not {type(run).__name__}: for a URL, use HealthCheck.http")
+        interval, timeout = seconds_of("interval", interval), seconds_of("timeout", timeout)
         if not (interval > 0 and timeout > 0 and failures >= 1):
             raise ValueError("interval and timeout are seconds above 0, and failures is at least 1")
-        check_seconds("interval", interval)
-        check_seconds("timeout", timeout)
         self.run, self.interval, self.timeout, self.failures = run, interval, timeout, failures
 
     @classmethod
-    def http(cls, url: str, interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> HealthCheck:
+    def http(cls, url: str, interval: Seconds = 5.0, timeout: Seconds = 3.0, failures: int = 3) -> HealthCheck:
         """Send a GET request. The service works if the status is 2xx. Redirects are not followed. A login in the URL is sent as a header."""
         try:
             parts = urlsplit(url)
@@ -100,7 +99,7 @@ class HealthCheck:
         return cls(_Probe(probe), interval, timeout, failures)
 
     @classmethod
-    def tcp(cls, address: str, interval: float = 5.0, timeout: float = 3.0, failures: int = 3) -> HealthCheck:
+    def tcp(cls, address: str, interval: Seconds = 5.0, timeout: Seconds = 3.0, failures: int = 3) -> HealthCheck:
         """Connect to an address, host:port. The service works if it accepts the connection."""
         if not isinstance(address, str):
             raise TypeError(f"the address is str, as in 'localhost:5432', not {type(address).__name__}")

@@ -17,11 +17,12 @@ from ._attempts import Backoff
 from ._client import BaseClient, File, file_of
 from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailable
 from ._forks import stop_inherited_job
+from ._glob_guard import check_inside
 from ._relisting import RELISTING, is_relisting, lacks_instance
 from ._request import check_path, query_of_rules
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
-from ._slips import GlobGuard, check_seconds
+from ._slips import Seconds, seconds_of
 from ._stream import Change, InstanceChange
 from ._values import check_glob, check_rev, wait_limit
 from ._watch import BaseWatch
@@ -147,18 +148,17 @@ class BaseMirror:
     Each state is a new View, which one assignment publishes. So neither a reader nor a forked process sees half of a transaction.
     """
 
-    def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: float | None, check: Check | None = None) -> None:
+    def __init__(self, client: BaseClient, glob: str, save: FilePath | None, wait: Seconds | None, check: Check | None = None) -> None:
         check_glob(glob)
+        wait = None if wait is None else seconds_of("wait", wait)
         if wait is not None and not (isinstance(wait, numbers.Real) and wait > 0):
             raise ValueError("wait is a number of seconds above 0")
         if check is not None and (not callable(check) or inspect.iscoroutinefunction(check)):
             raise TypeError("check is a function that takes a view, and is not async")
-        check_seconds("wait", wait)
 
         self._client, self._glob, self._parse = client, glob, check
         self._has_instances = isinstance(check, InstancesCheck)
         self._rules = query_of_rules(glob, self._has_instances)
-        self._guard = GlobGuard(glob)
         self._saved_as = None if save is None else resolve_path(save)
         self._saved_wait = wait or min(SAVED_WAIT, client.timeout)
         self._process = os.getpid()
@@ -502,7 +502,7 @@ class BaseMirror:
         check_path(path)
         file = self.view._files.get(path)
         if file is None:
-            self._guard.check_path(path)
+            check_inside(self._glob, path)
         return default if file is None else file
 
     def keys(self) -> KeysView[str]:

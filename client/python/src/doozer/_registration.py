@@ -20,7 +20,7 @@ from ._leftovers import note_holder
 from ._request import NEW_RULES, Query, check_path, file_url
 from ._runtime import Flag, Job
 from ._session import BaseSession, SessionState
-from ._slips import check_seconds
+from ._slips import Seconds, seconds_of
 from ._timeouts import RECONNECT_PAUSE
 from ._values import Value, encode, value_in
 from ._watch import BaseWatch, watch_file
@@ -291,9 +291,9 @@ class BaseRegistration:
             await self._keeper.stop()
             await self._end()
 
-    async def _drain(self, seconds: float) -> None:
+    async def _drain(self, seconds: Seconds) -> None:
+        await self._runtime.finish(self._close())  # A server that shuts down must leave the list, even if its time is wrong.
+        seconds = seconds_of("the time to drain", seconds)
         if not 0 <= seconds < math.inf:
             raise ValueError(f"the time to drain is a number of seconds from 0 on, not {seconds}")
-        check_seconds("the time to drain", seconds)
-        await self._runtime.finish(self._close())
         await self._runtime.sleep(seconds)

@@ -24,7 +24,7 @@ from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AS_HOLDER, AT_ONCE, Query, file_url
 from ._runtime import Flag, Job, Signal
-from ._slips import check_lease, warn_once
+from ._slips import Seconds, seconds_of, warn_once
 from ._stamps import Claim
 from ._survey import try_to_spawn
 from ._timeouts import CLOCK_CHECK, DOUBT, GRACE, QUEUE_TIME, WAIT
@@ -57,7 +57,10 @@ def _widen_glob(glob: str, path: str) -> str:
     """Return a glob for a path, and for all that an earlier result matches."""
     if glob in ("", path):
         return path
-    return os.path.commonprefix([glob, path]).rpartition("/")[0] + "/**"
+    directory = glob.rpartition("/")[0]
+    while directory and not path.startswith(directory + "/"):
+        directory = directory.rpartition("/")[0]
+    return directory + "/**"
 
 
 def _deadline(timeout: float | None) -> float:
@@ -108,12 +111,12 @@ class BaseSession:
         # A node gives a session one place in a queue. So further holders of a semaphore use extra sessions, which end with this one.
         self._extras: list[BaseSession] = []
         self._is_adding_extra = False
-        self._options: tuple[int | None, str] = None, ""  # the lease and the label, for the extra sessions
+        self._options: tuple[Seconds | None, str] = None, ""  # the lease and the label, for the extra sessions
 
-    async def _begin(self, lease: int | None, label: str, attempts: Attempts | None = None) -> None:
+    async def _begin(self, lease: Seconds | None, label: str, attempts: Attempts | None = None) -> None:
         """Create the session, and its jobs."""
-        check_lease(lease)
         self._options = lease, label
+        seconds = None if lease is None else str(seconds_of("lease", lease))
         await note_holder(self, self._runtime)
         creation = attempts or Attempts(self._runtime)
 
@@ -124,7 +127,7 @@ class BaseSession:
             if self.name:
                 await self._delete(GRACE)
 
-        await self._runtime.guard(self._create({"lease": lease, "label": label or _process_label()}, creation), undo)
+        await self._runtime.guard(self._create({"lease": seconds, "label": label or _process_label()}, creation), undo)
         try:
             self._jobs.append(self._runtime.spawn(self._renewer.run(), "doozer-session"))
             self._jobs.append(self._runtime.spawn(self._tend_locks(), "doozer-places"))
@@ -753,8 +756,13 @@ class BaseLock:
     @property
     def held(self) -> bool:
         """Whether the program may use the lock: it is neither released nor deleted, and its session has been alive all the time."""
+        return not self._released and self._is_granted
+
+    @property
+    def _is_granted(self) -> bool:
+        """Whether the session has had the lock all the time. Unlike held, it stays true after _give_up."""
         owner = self._owner
-        return not self._released and self.session.state != "ended" and owner._holds(self.path, self.token) and self._after_loss == owner._lost_at
+        return self.session.state != "ended" and owner._holds(self.path, self.token) and self._after_loss == owner._lost_at
 
     def _note_entered(self) -> None:
         """Raise an error unless the block of a with statement would run with the lock, and as its only user."""

@@ -1,22 +1,21 @@
-"""Detects mistakes in a call that no node would report. A call gets only a warning if it may be meant, and its result is right."""
+"""Detects mistakes in a call that no node would report. A check refuses a wrong type or an impossible value, and never guesses."""
 
 from __future__ import annotations
 
 import functools
 import logging
-import re
+import math
+from datetime import timedelta
+from typing import Union
 
 from ._errors import error_of
-from ._values import has_wildcard
 
 log = logging.getLogger(__package__)
 
 MAX_WARNINGS = 4096  # how many recent warnings are remembered, so that they are not repeated
-MAX_MILLISECONDS = 600_000  # A larger timeout probably stands for "no limit", and is not taken for milliseconds.
-# The most runs of stars in a glob that GlobGuard matches exactly. With more, a match could take minutes, so they are merged into one "**".
-MAX_STARS = 2
+MAX_PLAIN_SECONDS = 3600  # Many libraries count milliseconds, so a longer time has to name its unit.
 
-_WILDCARDS = {"**": "(?s:.*)", "*": "[^/]*", "?": "[^/]"}
+Seconds = Union[float, timedelta]
 
 
 @functools.lru_cache(maxsize=MAX_WARNINGS)
@@ -25,38 +24,24 @@ def warn_once(text: str) -> None:
     log.warning("%s", text)
 
 
-def _hint_at_unit(name: str, seconds: object) -> str:
-    """Return a message for a time in seconds that looks like milliseconds, such as 5000 or 30000, but not 3600 or 86400. Otherwise return "".
-
-    This is only for times that are normally short. The lifetime of a file, or the wait for a lock, can have any length.
-    """
-    if isinstance(seconds, (int, float)) and 1000 <= seconds <= MAX_MILLISECONDS and seconds % 500 == 0 and seconds % 3600:
-        return f"{name} is in seconds, so {seconds:g} is {seconds / 60:.0f} minutes: for {seconds:g} ms, write {seconds / 1000:g}"
-    return ""
-
-
-def note_milliseconds(name: str, seconds: object) -> None:
-    """Warn of the timeout of a call that looks like milliseconds. That is safe: the call only waits longer during an outage."""
-    if hint := _hint_at_unit(name, seconds):
-        warn_once(hint)
-
-
-def check_seconds(name: str, seconds: object) -> None:
-    """Raise ValueError for a time that looks like milliseconds. It would keep a dead server listed, or stall a start or a stop."""
-    if hint := _hint_at_unit(name, seconds):
-        raise ValueError(hint)
-
-
-def check_lease(lease: object) -> None:
-    """Raise ValueError for a lease that looks like milliseconds. A lease may be long, so whole minutes such as 3000 are accepted."""
-    if isinstance(lease, (int, float)) and lease % 60:
-        check_seconds("lease", lease)
+def seconds_of(name: str, time: Seconds) -> float:
+    """Return a time in seconds. Raise ValueError for a plain number above MAX_PLAIN_SECONDS. The caller checks all other values."""
+    if isinstance(time, timedelta):
+        seconds = time.total_seconds()
+        return int(seconds) if seconds.is_integer() else seconds
+    try:
+        is_too_long = MAX_PLAIN_SECONDS < float(time) < math.inf  # A lease can also be text, as from a variable.
+    except (TypeError, ValueError):
+        return time
+    if is_too_long:
+        raise ValueError(f"{name} is in seconds, and a plain number is at most {MAX_PLAIN_SECONDS}: for a longer time, write timedelta(seconds={time})")
+    return time
 
 
 def check_flag(name: str, flag: object) -> None:
-    """Raise TypeError for a number that is passed for a boolean parameter. It was probably meant for a later parameter."""
-    if isinstance(flag, (int, float)) and flag not in (0, 1):
-        raise TypeError(f"{name} is True or False, and got {flag!r}: pass the argument by its name")
+    """Raise TypeError unless a boolean parameter is True, False or None. The text "false" would count as true."""
+    if flag not in (False, True, None):
+        raise TypeError(f"{name} is True or False, not {flag!r}")
 
 
 def check_tls(tls: object, urls: list[str]) -> None:
@@ -71,19 +56,3 @@ def check_steps(steps: object) -> None:
     """Raise a helpful error if the steps were passed as one list, as in commit([a, b]). The node reports all other mistakes in steps."""
     if isinstance(steps, (list, tuple)) and len(steps) == 1 and isinstance(steps[0], (list, tuple)):
         raise error_of(400, "OTHER", "step 1 is a list: pass each step as an argument, as in commit(*steps)")
-
-
-class GlobGuard:
-    """Detects that a program asks a mirror for a path that the mirror's glob can never match."""
-
-    def __init__(self, glob: str) -> None:
-        self._glob = glob
-        pattern = re.sub(r"\*.*\*", "**", glob) if len(re.findall(r"\*+", glob)) > MAX_STARS else re.sub(r"\*\*+", "**", glob)
-        exact = "".join(_WILDCARDS.get(part) or re.escape(part) for part in re.findall(r"\*\*|.", pattern))
-        self._pattern = re.compile(exact if has_wildcard(glob) else re.escape(glob.rstrip("/")) + "(?s:/.*)?")
-
-    def check_path(self, path: str) -> None:
-        """Raise an error if a path is outside the glob. The file may exist, so the mirror must not report it as missing."""
-        if not self._pattern.fullmatch(path):
-            advice = "'*' stands for one name, and '**' for all files below"
-            raise error_of(400, "BAD_PATH", f"the mirror of {self._glob} can never have {path!r}: {advice}")

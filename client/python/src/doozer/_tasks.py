@@ -23,6 +23,7 @@ from ._connection import READ_SIZE, poller_of, tls_name
 from ._errors import OUTAGES
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
+from ._term_tasks import list_tasks, stop_tasks, tasks_belong_to
 from ._timeouts import LONGEST_ATTEMPT
 from ._tls import Tls
 
@@ -150,7 +151,8 @@ async def _attend(wait: Callable[[float], Work[bool]], timeout: float, alarm: Al
 
 async def _within(timeout: float, work: Work[object], alarm: Alarm = no_alarm) -> None:
     """Run work, and raise socket.timeout if it takes longer than timeout seconds. In either case the work has ended on return."""
-    task = asyncio.ensure_future(work)
+    with tasks_belong_to(None):
+        task = asyncio.ensure_future(work)
     job = _Task(task)
     try:
         in_time = await _attend(job.join, timeout, alarm)
@@ -464,13 +466,15 @@ class Tasks(Runtime):
     def call_later(self, seconds: float, call: Callable[[], object]) -> None:
         asyncio.get_running_loop().call_later(seconds, call)
 
-    def _begin(self, work: Work[T], name: str) -> asyncio.Future[T]:
-        task = asyncio.get_running_loop().create_task(work, name=name)
+    def _begin(self, work: Work[T], name: str, term: object = None) -> asyncio.Future[T]:
+        with tasks_belong_to(term):
+            task = asyncio.get_running_loop().create_task(work, name=name)
         self._keep(task)
         return task
 
     def _begin_protected(self, work: Work[object]) -> ProtectedTask:
-        task = ProtectedTask(work, loop=asyncio.get_running_loop(), name="doozer-finish")
+        with tasks_belong_to(None):
+            task = ProtectedTask(work, loop=asyncio.get_running_loop(), name="doozer-finish")
         self._keep(task)
         return task
 
@@ -501,17 +505,24 @@ class Tasks(Runtime):
             raise
         return None if task.cancelled() else task.result()
 
-    async def run_until(self, work: Work[object], end: Work[object]) -> None:
-        """Run work in a task, and cancel it when end returns or the caller is cancelled. Wait for the task, and raise its error."""
-        task, ending = self._begin(work, "doozer-work"), self._begin(end, "doozer-work-end")
+    async def run_term(self, term: object, work: Work[object], end: Work[object], announce_end: Callable[[], None]) -> None:
+        """Run work in a task that belongs to a term, until work or end returns, or the caller is cancelled. Raise the error of work.
+
+        The term then ends in this order: announce_end is called, the task is stopped, and the tasks that it has left behind are stopped.
+        """
+        task, ending = self._begin(work, "doozer-work", term), self._begin(end, "doozer-work-end")
+
+        async def stop() -> None:
+            listed = list_tasks(term)
+            await _Task(task).stop()
+            await stop_tasks(term, listed)
+            await _Task(ending).stop()
+
         try:
             await asyncio.wait([task, ending], return_when=asyncio.FIRST_COMPLETED)
         finally:
-            ending.cancel()
-            try:
-                await _Task(task).stop()
-            finally:
-                await _outlast(ending)
+            announce_end()
+            await self.finish(stop())
         if not task.cancelled():
             task.result()
 

@@ -83,8 +83,6 @@ def wait_limit(timeout: float | None) -> float | None:
     """Return seconds as the module threading takes them: None for no limit."""
     if timeout is not None and math.isnan(timeout):
         raise ValueError("timeout is a number of seconds, not nan")
-    if isinstance(timeout, int) and timeout == -1:  # The module threading takes -1 for no limit.
-        raise ValueError("timeout is a number of seconds, not -1: to wait without limit, pass None")
     return None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout
 
 

@@ -3,19 +3,21 @@ import type { Answer } from "./answer.js";
 import { isOldNodes } from "./api_level.js";
 import { ask, builtInCalls, callsUntil, cheapVersions } from "./ask.js";
 import { Backoff } from "./backoff.js";
+import { Closable } from "./closable.js";
 import { type LeadOptions, runCandidate, type Work } from "./election.js";
 import { findCluster } from "./environment.js";
 import { errorOf, NotFound, TooLate, Unavailable } from "./errors.js";
 import type { Entry, File, Walk } from "./files.js";
 import { checkHealthCheck, type HealthCheck } from "./health.js";
 import { directoryOf } from "./instance_fields.js";
+import { leaseSeconds } from "./lease.js";
 import { Mirror, type MirrorOptions } from "./mirror.js";
 import { checkPath, fileURL, Nodes, revisionIn, type Query, type Request } from "./nodes.js";
 import { Registration, type RegisterOptions } from "./registration.js";
 import { followLeaders, readCheckedLeader, Session, type Leader, type SessionOptions } from "./session.js";
 import { Service, type DiscoverOptions } from "./service.js";
 import { Sharing } from "./sharing.js";
-import { checkAddresses, checkGlob, checkInstanceName, checkLease, checkNow, checkOptionNames, checkSteps, isPlainObject, signalAfter, signalIn, warnOfSeconds, warnOnce } from "./slips.js";
+import { checkAddresses, checkGlob, checkInstanceName, checkNow, checkOptionNames, checkSteps, isPlainObject, signalAfter, signalIn, warnOnce } from "./slips.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import { commitSteps, compareAndWrite, queryOfNow } from "./transaction.js";
@@ -63,7 +65,7 @@ export interface Options {
  * A client of a cluster. `urls` are the addresses of the nodes' web pages, as a list or with commas between them. A request
  * goes to the first node that answers, and to another one if that fails.
  */
-export class Client {
+export class Client extends Closable {
   readonly nodes: Nodes;
   readonly timeout: number;
 
@@ -74,12 +76,12 @@ export class Client {
   private readonly beginning = new Set<Promise<unknown>>(); // watches that have no answer yet
 
   constructor(urls: string | string[], options: Options = {}) {
+    super();
     checkAddresses(urls);
     checkOptions(options, "secret");
     checkOptionNames("new Client", options, ["secret", "ca", "cert", "key", "timeout"]);
     const { secret, ca, timeout = 10_000 } = options;
     if (typeof timeout !== "number" || !(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
-    warnOfSeconds("the timeout of a client", timeout);
     const own = ownCertificate(options, urls);
     this.nodes = new Nodes(urls, secret, ca || own ? trusting({ ca: ca || undefined, ...own }) : undefined);
     this.timeout = timeout;
@@ -248,14 +250,13 @@ export class Client {
   }
 
   /**
-   * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how many seconds it
-   * lives after its last renewal, up to a day, in place of the cluster's lease. `label` says to people whose session it is: by
+   * Begins a session, to which files and locks can belong. Close it when it is no longer needed. `lease` is how long it
+   * lives after its last renewal, in place of the cluster's lease. `label` says to people whose session it is: by
    * default the program, its process and its machine.
    */
   async session(options: SessionOptions = {}): Promise<Session<Client>> {
     checkOptions(options, "lease: 30");
     checkOptionNames("session", options, ["lease", "label", "persistent", "signal"]);
-    checkLease(options.lease);
     return this.nodes.closers.whileOpening((signal) => Session.begin(this, options, true, signal), options.signal);
   }
 
@@ -294,8 +295,7 @@ export class Client {
     checkPath(path);
     if (typeof work !== "function") throw new TypeError("lead takes a path, and then a function that does the leader's work");
     const signal = signalIn("lead", options, "value", "lease");
-    checkLease(options.lease);
-    return runCandidate(this, path, work, encode(options.value ?? ""), { lease: options.lease, signal });
+    return runCandidate(this, path, work, encode(options.value ?? ""), leaseSeconds(options.lease), signal);
   }
 
   /** Returns the leader of an election, or undefined. */
@@ -313,7 +313,7 @@ export class Client {
   /**
    * Ends all that the client has opened, or is opening: loops over watches and leaders, mirrors, registrations, sessions with their
    * locks, and then its connections, except shared ones. Requests under way still get their answers. Afterwards only single reads and writes work.
-   * It first stops the calls of `lead`, and waits up to 4 s for their work to end.
+   * It first stops the calls of `lead`, and waits up to 4 s for their work to end. Work that takes longer keeps its leadership until it ends.
    */
   async close(): Promise<void> {
     await this.nodes.closers.closeAll().finally(() => this.nodes.closeConnections());

@@ -3,10 +3,10 @@ import { stoppingAt } from "./abort.js";
 import { callsUntil } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Denied, DoozerError, SessionLost } from "./errors.js";
-import { whileEither } from "./lock_options.js";
+import type { Duration } from "./lease.js";
 import { isOutage, isWrongRequest } from "./nodes.js";
 import type { Requester } from "./requester.js";
-import { type Lock, Session } from "./session.js";
+import { type Lock, outliveClient, Session } from "./session.js";
 import type { Step } from "./steps.js";
 import { sleep, within } from "./time.js";
 import type { Value } from "./values.js";
@@ -17,15 +17,15 @@ const stopWait = 4000; // milliseconds that the client's close waits for the wor
 export interface LeadOptions {
   /** The value that others read with `leader`, such as an address. */
   value?: Value | undefined;
-  /** The seconds after which the cluster replaces a leader that has died. By default it is the cluster's session lease. */
-  lease?: number | undefined;
+  /** The time after which the cluster replaces a leader that has died, as in `Client.session`. By default it is the cluster's lease. */
+  lease?: number | Duration | undefined;
   /** Stops the candidate. A leader resigns when its work has returned. */
   signal?: AbortSignal | undefined;
 }
 
 /** One term of a leader. */
 export interface Leadership {
-  /** Aborts when the work has to stop: the leadership is lost, or the candidate is stopped. */
+  /** Aborts when the work has to stop: the leadership is lost, the candidate is stopped, or the function has ended. */
   readonly signal: AbortSignal;
   /** Whether the work may continue. Unlike `signal`, it looks at the clock, so it is right also just after a pause of the program. */
   readonly held: boolean;
@@ -35,8 +35,15 @@ export interface Leadership {
   readonly check: Step;
 }
 
-/** What a leader does. It has to return soon after `leadership.signal` aborts. */
+/** What a leader does. It has to return soon after `leadership.signal` aborts. The program resigns as soon as it has ended. */
 export type Work = (leadership: Leadership) => unknown;
+
+/** Reports whether an error comes from an outage or a denial. An error that wraps several others does if all of these do. */
+function canPass(why: unknown): boolean {
+  if (why instanceof AggregateError) return why.errors.length > 0 && why.errors.every(canPass);
+  if (why instanceof Error && "suppressed" in why && "error" in why) return canPass(why.suppressed) && canPass(why.error); // from `await using`
+  return isOutage(why) || why instanceof Denied;
+}
 
 /** Takes part in an election, term after term. */
 class Candidate {
@@ -69,6 +76,7 @@ class Candidate {
     try {
       const options = { persistent: true, ...(this.lease !== undefined && { lease: this.lease }) };
       if (!this.session || this.session.state === "ended") this.session = await Session.begin(this.client, options, true, this.stop);
+      this.session[outliveClient](); // The leader must not resign before its work has ended.
       return await this.session.campaign(this.path, value, { signal: this.stop });
     } catch (why) {
       if (this.stop.aborted) return undefined;
@@ -80,31 +88,36 @@ class Candidate {
 
   /** Runs the work once. Throws its error, unless the end of the term, an outage or a denial may have caused it. */
   private async serveTerm(lock: Lock<Requester>, work: Work): Promise<void> {
-    await whileEither(lock.lost, this.stop, async (signal) => {
-      const leadership = {
-        signal,
-        get held() {
-          return lock.held && !signal.aborted;
-        },
-        token: lock.token,
-        check: lock.check,
-      };
+    const end = new AbortController();
+    const interrupted = AbortSignal.any([lock.lost, this.stop]);
+    const signal = AbortSignal.any([interrupted, end.signal]);
+    const leadership = {
+      signal,
+      get held() {
+        return lock.held && !signal.aborted;
+      },
+      token: lock.token,
+      check: lock.check,
+    };
+    try {
       try {
         await work(leadership);
-        this.reported = "";
-      } catch (why) {
-        if (!isOutage(why) && !(why instanceof Denied) && (await this.isConfirmed(leadership))) throw why;
-        const isAbort = signal.aborted && (why === signal.reason || (why as Error | undefined)?.name === "AbortError");
-        if (!isAbort) this.report(why);
+      } finally {
+        end.abort(); // The work may have left loops or timers behind, as Promise.all does after an error.
       }
-    });
+      this.reported = "";
+    } catch (why) {
+      if (!canPass(why) && (await this.isConfirmed(lock, interrupted))) throw why;
+      const isAbort = interrupted.aborted && (why === signal.reason || (why as Error | undefined)?.name === "AbortError");
+      if (!isAbort) this.report(why);
+    }
   }
 
   /** Asks the cluster whether a term still lasts, because the program learns of a loss with a delay. */
-  private async isConfirmed(leadership: Leadership): Promise<boolean> {
-    if (!leadership.held) return false;
-    const place = await callsUntil(this.client, leadership.signal).get(leadership.check.path).catch(() => undefined);
-    return place?.rev === leadership.token && leadership.held;
+  private async isConfirmed(lock: Lock<Requester>, interrupted: AbortSignal): Promise<boolean> {
+    if (!lock.held || interrupted.aborted) return false;
+    const place = await callsUntil(this.client, interrupted).get(lock.check.path).catch(() => undefined);
+    return place?.rev === lock.token && lock.held && !interrupted.aborted;
   }
 
   /** Logs a problem, unless it is of the same kind as the one before. */
@@ -116,13 +129,13 @@ class Candidate {
 }
 
 /** Implements `Client.lead`. */
-export async function runCandidate(client: Requester, path: string, work: Work, value: Value, { lease, signal }: LeadOptions): Promise<void> {
+export async function runCandidate(client: Requester, path: string, work: Work, value: Value, lease?: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted) return;
   client.nodes.closers.checkOpen();
   const end = new AbortController();
   const stop = () => end.abort(signal?.reason);
   const running = new Candidate(client, path, lease, end.signal).run(value, work);
-  // The client closes its sessions only after the work has ended. Otherwise the next leader would work at the same time.
+  // The wait has a limit, because the work itself may be waiting for the client's close. The candidate keeps its session in any case.
   const forget = client.nodes.closers.addFirst(() => {
     stop();
     return within(running.catch(() => undefined), stopWait);

@@ -1,7 +1,7 @@
 import { joinParts } from "./answer.js";
 import { Exchange } from "./exchange.js";
 import { Names } from "./names.js";
-import { checkOptionNames, isPlainObject, warnOfSeconds } from "./slips.js";
+import { checkOptionNames, isPlainObject } from "./slips.js";
 import { sleep } from "./time.js";
 import { fetchOrDial } from "./transport.js";
 import { decode } from "./values.js";
@@ -87,8 +87,6 @@ export function checkHealthCheck(check: HealthCheck): void {
   }
   // An instance of a program's class can have any members.
   if (isPlainObject(check)) checkOptionNames("a health check", check, ["run", "interval", "timeout", "failures"]);
-  warnOfSeconds("the interval of a health check", interval);
-  warnOfSeconds("the timeout of a health check", timeout);
 }
 
 /** Returns why the result of a check is a failure, or undefined. */

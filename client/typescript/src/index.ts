@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 export type { CallOptions } from "./abort.js";
 export { Client } from "./client.js";
 export type { DeleteOptions, Options } from "./client.js";
@@ -6,6 +7,7 @@ export * from "./errors.js";
 export type { Entry, File, Walk } from "./files.js";
 export { checkHTTP } from "./health.js";
 export type { HealthCheck } from "./health.js";
+export type { Duration } from "./lease.js";
 export type { LockOptions } from "./lock_options.js";
 export { Mirror } from "./mirror.js";
 export type { CheckedView, Difference, MirrorOptions, View } from "./mirror.js";

@@ -1,6 +1,7 @@
 import { type CallOptions, stoppingAt } from "./abort.js";
 import { isOldNodes } from "./api_level.js";
 import { Backoff } from "./backoff.js";
+import { Closable } from "./closable.js";
 import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
@@ -11,7 +12,7 @@ import type { Requester, WholeClient } from "./requester.js";
 import type { Progress } from "./resumer.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
 import type { Selection } from "./selection.js";
-import { checkGlob, checkMilliseconds, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
+import { checkGlob, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -160,7 +161,7 @@ class Loop {
  * Only `close` ends a mirror. During an outage, or while its login is refused, it keeps the latest files, and `problem` says why they may
  * be old. While a rule forbids the files, `get`, `view` and `wait` throw `Denied`, loops over `changes` wait, and only `value` stays.
  */
-export class Mirror<T = unknown, C extends Requester = WholeClient> {
+export class Mirror<T = unknown, C extends Requester = WholeClient> extends Closable {
   private readonly closed = new AbortController();
   private first: View | undefined; // undefined until the mirror has files
   private readonly loops = new Set<Loop>();
@@ -188,6 +189,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     private readonly parse: MirrorOptions<T>["check"],
     instances = false,
   ) {
+    super();
     this.selected = { glob, instances };
     this.checkInside = newPathCheck(glob);
     this.forget = client.nodes.closers.add(() => {
@@ -205,7 +207,6 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> {
     if (typeof wait !== "number" || !(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     checkGlob("mirror", glob);
     checkOptionNames("mirror", options, ["save", "wait", "check", "signal"]);
-    if (save !== undefined) checkMilliseconds("the option wait", wait);
 
     const { addresses, user } = client.nodes;
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user, instances });

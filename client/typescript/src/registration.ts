@@ -3,12 +3,12 @@ import { type CallOptions, stoppingAt } from "./abort.js";
 import { apiLevel, isOldNodes } from "./api_level.js";
 import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
+import { Closable } from "./closable.js";
 import { DoozerError, NotFound, SessionLost, TooLate } from "./errors.js";
 import { Monitor, type HealthCheck } from "./health.js";
 import { fileURL, isOutage } from "./nodes.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
-import { checkMilliseconds } from "./slips.js";
 import { sleep } from "./time.js";
 import { longestPause, shortestPause } from "./timeouts.js";
 import { valueIn } from "./values.js";
@@ -55,7 +55,7 @@ interface Report {
  * The registration reports its value and its health, and the node decides whether the file exists. It is missing while the health check
  * fails, and while "doozer drain" has taken the server out of rotation.
  */
-export class Registration<C extends Requester = WholeClient> {
+export class Registration<C extends Requester = WholeClient> extends Closable {
   /** True if another program has registered under the same name, which has ended this registration. */
   replaced = false;
   /** Why the latest attempt to write or keep the file has failed. Undefined if that attempt has succeeded. */
@@ -79,6 +79,7 @@ export class Registration<C extends Requester = WholeClient> {
     public value: Uint8Array,
     health: HealthCheck | undefined,
   ) {
+    super();
     this.monitor = health && new Monitor(path, health, () => this.changed.abort(), this.closed.signal);
     this.closed.signal.addEventListener("abort", client.nodes.closers.add(() => this.close()));
   }
@@ -239,9 +240,8 @@ export class Registration<C extends Requester = WholeClient> {
    * this call returns.
    */
   async drain(ms: number): Promise<void> {
+    await this.close(); // A server that shuts down must leave the list, even if its time is wrong.
     if (!Number.isFinite(ms) || ms < 0) throw new TypeError(`the time to drain is a number of milliseconds from 0 on, not "${ms}"`);
-    checkMilliseconds("the time to drain", ms);
-    await this.close();
     await sleep(ms);
   }
 

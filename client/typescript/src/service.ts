@@ -1,5 +1,6 @@
 // Service discovery: a mirror of a service's directory. The nodes parse the values, as they do for DNS and templates.
 import type { CallOptions } from "./abort.js";
+import { Closable } from "./closable.js";
 import { DoozerError, errorOf, NoInstance } from "./errors.js";
 import type { Entry, File } from "./files.js";
 import { directoryOf, type Endpoint, fieldsOf } from "./instance_fields.js";
@@ -92,13 +93,15 @@ interface Lister extends Requester {
 }
 
 /** The servers of a service. The list follows their changes, and stays available during an outage. After `close`, reading it throws. */
-export class Service {
+export class Service extends Closable {
   private constructor(
     /** The directory of the service. */
     readonly path: string,
     private readonly mirror: Mirror<Listing, Requester>,
     private readonly catalog: Catalog,
-  ) {}
+  ) {
+    super();
+  }
 
   /** Implements `Client.discover`. */
   static async begin(client: Lister, service: string, options: DiscoverOptions): Promise<Service> {

@@ -1,8 +1,10 @@
 import type { CallOptions } from "./abort.js";
 import { ask, callsUntil } from "./ask.js";
 import { Backoff } from "./backoff.js";
+import { Closable } from "./closable.js";
 import { checkElection } from "./election_check.js";
 import { Denied, DoozerError, Locked, Mismatch, NotFound, OutcomeUnknown, SessionLost, Unavailable } from "./errors.js";
+import { type Duration, leaseSeconds } from "./lease.js";
 import { LockGuard } from "./lock_guard.js";
 import { type LockOptions, readLockOptions, whileEither } from "./lock_options.js";
 import { asHolder, atOnce, fileURL, isOutage } from "./nodes.js";
@@ -40,6 +42,9 @@ const extras = Symbol("extras");
 const takePlace = Symbol("takePlace");
 const states = ["alive", "in doubt", "ended"] as const;
 
+/** The method of a session after which the client's `close` no longer closes that session. Programs do not need it. */
+export const outliveClient = Symbol("outliveClient");
+
 /** What a program knows about its session. Only a persistent one can be "in doubt". */
 export type SessionState = (typeof states)[number];
 
@@ -54,7 +59,8 @@ interface Granted {
 
 /** The options of `Client.session`. */
 export interface SessionOptions extends CallOptions {
-  lease?: number;
+  /** Seconds up to 3600, or a duration up to a day, such as `{ hours: 8 }`. */
+  lease?: number | Duration;
   label?: string;
   /**
    * Only the cluster or `close` ends the session. Without answers it is "in doubt": it loses the locks that it holds, keeps its files
@@ -68,10 +74,11 @@ export interface SessionOptions extends CallOptions {
  * background. If that does not succeed for 0.8 of its lease, it ends or is in doubt, before the cluster can give its locks
  * to others.
  */
-export class Session<C extends Requester = WholeClient> {
+export class Session<C extends Requester = WholeClient> extends Closable {
   /** Why the latest renewal has failed. Undefined if it has succeeded. */
   problem: Error | undefined;
 
+  readonly [outliveClient]: () => void;
   private known: SessionState = "alive"; // at the latest look at the clock
   private readonly listeners = new Set<() => void>(); // called at each change of the state
   private readonly end = new AbortController();
@@ -98,6 +105,7 @@ export class Session<C extends Requester = WholeClient> {
     readonly persistent: boolean,
     private epoch: string | undefined, // of the latest search for revived places
   ) {
+    super();
     const { choice, crowd } = client.nodes;
     crowd.hint = patience;
     const look = () => ({
@@ -109,6 +117,7 @@ export class Session<C extends Requester = WholeClient> {
     };
     this[renewer] = new Renewer({ ended: this.ended, look, send, tend }, choice, crowd);
     const [forget, uncount] = [client.nodes.closers.add(() => this.close()), client.nodes.addSession()];
+    this[outliveClient] = forget;
     const finish = (): void => {
       forget();
       uncount();
@@ -122,10 +131,11 @@ export class Session<C extends Requester = WholeClient> {
    * lease, it creates another session. That request begins with the node that answered.
    */
   static async begin<C extends Requester>(client: C, options: SessionOptions, again = true, signal?: AbortSignal): Promise<Session<C>> {
+    const lease = leaseSeconds(options.lease);
     const label = options.label || (await processLabel());
     const [begun, uncount] = [new Stopwatch(), client.nodes.addSession()];
     try {
-      const told = (await (await ask(client, "POST", "/v1/sessions", { lease: options.lease, label }, { headers: asHolder, signal })).json()) as Granted;
+      const told = (await (await ask(client, "POST", "/v1/sessions", { lease, label }, { headers: asHolder, signal })).json()) as Granted;
       signal?.throwIfAborted();
       if (again && begun.elapsed > told.lease_ms / 2) return await Session.begin(client, options, false, signal);
       const session = new Session(client, told.session, told.lease_ms, told.patience_ms ?? 0, begun, options.persistent ?? false, told.epoch ?? "");
@@ -677,6 +687,16 @@ export class Lock<C extends Requester = WholeClient> {
     this.loss.abort();
     this.released ??= awaitRelease(this.session.client, this.session.leave(this.path, this.token, this.free));
     return this.released;
+  }
+
+  /** Releases the lock at the end of a block with `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+
+  /** Begins the release at the end of a block with a plain `using`. */
+  [Symbol.dispose](): void {
+    void this.release();
   }
 }
 

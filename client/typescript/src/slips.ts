@@ -1,19 +1,18 @@
-// Reports mistakes in the arguments of calls, above all from plain JavaScript. A call throws if it would not do what its caller means. It
-// only warns if it does what its arguments say, and that is safe. No message quotes the value of an option.
+// Reports mistakes in the arguments of calls, above all from plain JavaScript. A check refuses a wrong type or an impossible value, and never
+// guesses what a valid value means. No message quotes the value of an option.
 import { errorOf, Locked } from "./errors.js";
 
 const maxWarnings = 1000; // the most different warnings that a process prints; further ones are dropped
-const mostSeconds = 60; // a time of up to this many milliseconds was probably meant as seconds
 
 /** The members of a `File` besides `rev`. A file can serve as the options `{ rev }`. */
 const fileMembers = ["path", "value", "text", "lifetime", "timeLeft"];
 
 const warned = new Set<string>();
 
-/** Prints a warning, unless the process has printed one with the same key. */
-export function warnOnce(text: string, key = text): void {
-  if (warned.has(key) || warned.size >= maxWarnings) return;
-  warned.add(key);
+/** Prints a warning, unless the process has printed it before. */
+export function warnOnce(text: string): void {
+  if (warned.has(text) || warned.size >= maxWarnings) return;
+  warned.add(text);
   console.warn(`doozer: ${text}`);
 }
 
@@ -95,23 +94,33 @@ export function checkInstanceName(service: string, name: string): void {
 
 /** Returns a function that throws if a path cannot match a mirror's glob. Otherwise the program would take its file for missing. */
 export function newPathCheck(glob: string): (path: string) => void {
-  const matcher = compileGlob(String(glob));
+  const matches = compileGlob(String(glob));
   return (path) => {
-    if (matcher.test(path) && !/[*?]|\/$/.test(path)) return;
+    if (matches(path) && !/[*?]|\/$/.test(path)) return;
     throw errorOf(400, "BAD_PATH", `the mirror of ${glob} can never have ${path}: get takes the whole path of a file that matches the glob`);
   };
 }
 
 /**
- * Returns a regular expression that matches all paths of a glob, and possibly more. It ignores the glob from "**" or the second wildcard
- * on, so that it never backtracks much. A path without wildcards also stands for the files below it.
+ * Returns a function that reports whether a glob matches a path. A path without wildcards also stands for the files below it. A regular
+ * expression could backtrack for minutes if the glob has many stars.
  */
-function compileGlob(glob: string): RegExp {
-  const [start = "", wildcard, next = "", second] = glob.split(/(\*+|\?)/);
-  const literal = (text: string) => text.replace(/\W/g, "\\$&");
-  if (!wildcard) return new RegExp(`^${literal(start.replace(/\/$/, ""))}(?:/|$)`);
-  if (wildcard.length > 1) return new RegExp(`^${literal(start)}`);
-  return new RegExp(`^${literal(start)}[^/]*${literal(next)}${second ? "" : "$"}`);
+function compileGlob(glob: string): (path: string) => boolean {
+  if (!/[*?]/.test(glob)) return (path) => `${path}/`.startsWith(glob.replace(/\/?$/, "/"));
+  const parts = glob.match(/\*+|./gsu) ?? [];
+  return (path) => {
+    const chars = [...path];
+    let ends = new Set([0]); // the lengths of the prefixes that the parts so far match. A loop over a set also visits the added members
+    for (const part of parts) {
+      const next = part.startsWith("*") ? ends : new Set<number>();
+      for (const end of ends) {
+        const char = chars[end];
+        if (char !== undefined && (char === part || part.startsWith("**") || (char !== "/" && (part === "*" || part === "?")))) next.add(end + 1);
+      }
+      ends = next;
+    }
+    return ends.has(chars.length);
+  };
 }
 
 /** Throws unless each argument of `commit` is a step. */
@@ -121,35 +130,13 @@ export function checkSteps(steps: unknown[]): void {
   if (at >= 0) throw new TypeError(`argument ${at + 1} of commit is no step, as from check, put, del or lock.check`);
 }
 
-/** Reports whether a time in milliseconds was probably meant as seconds. 50 ms is a common choice, and 50 s is not. */
-const seemsSeconds = (ms: number): boolean => ms > 0 && ms <= mostSeconds && ms !== 50;
-
-const hintAtUnit = (what: string, ms: number): string => `${what} is in milliseconds: for ${ms} s, write ${ms * 1000}`;
-
-/** Warns of a very short limit or interval. That is safe: a limit that is too short ends in an error. */
-export function warnOfSeconds(what: string, ms: number | undefined): void {
-  if (ms !== undefined && seemsSeconds(ms)) warnOnce(hintAtUnit(what, ms), what);
-}
-
-/** Throws for a wait that is too short to have its effect, which would go unnoticed. */
-export function checkMilliseconds(what: string, ms: number): void {
-  if (seemsSeconds(ms)) throw new TypeError(hintAtUnit(what, ms));
-}
-
-/** Throws for a lease that was probably meant as milliseconds: a multiple of 1000 that is no whole number of minutes. */
-export function checkLease(seconds: number | undefined): void {
-  if (!seconds || seconds % 1000 !== 0 || seconds % 60 === 0) return;
-  const minutes = Math.round(seconds / 60);
-  throw new TypeError(`lease is in seconds: for ${minutes} minutes, write ${minutes * 60}, and for ${seconds} ms, write ${seconds / 1000}`);
-}
-
 /** Throws unless the timeout of a wait is a number. */
 export function checkTimeout(call: string, timeout: unknown): void {
   if (typeof timeout !== "number" || Number.isNaN(timeout)) throw new TypeError(`${call} takes a number of milliseconds as its timeout, and no options`);
 }
 
-/** Adds the unit to the message of a `Locked` error, if the timeout was so short that it may have been meant as seconds. Returns `why`. */
+/** Adds the timeout with its unit to the message of a `Locked` error. Returns `why`. */
 export function withUnit(why: unknown, timeout: number): unknown {
-  if (why instanceof Locked && timeout > 0 && timeout <= mostSeconds) why.message += ` (the timeout was ${timeout} milliseconds)`;
+  if (why instanceof Locked && timeout > 0 && timeout < Infinity) why.message += ` (the timeout was ${timeout} milliseconds)`;
   return why;
 }

@@ -9,7 +9,7 @@ const allowed = `${secretLine}\nwrite /l/**`;
 const countPlaces = async () => (await admin.list("/l")).length;
 await until("the cluster has users", async () => /^[1-9]/.test((await admin.walk("/ctl/format")).files[0]?.text ?? ""));
 await admin.set("/ctl/user/app", allowed);
-const [rival, session] = await Promise.all([admin, db].map((client) => client.session({ lease: 86_400 })));
+const [rival, session] = await Promise.all([admin, db].map((client) => client.session({ lease: { days: 1 } })));
 
 for (const refusing of [`${secretLine}\nwrite /other/**`, `${otherLine}\nwrite /l/**`]) {
   const holder = await rival.lock("/l");

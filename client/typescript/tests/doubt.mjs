@@ -17,7 +17,7 @@ db.nodes.ask = async (request) => {
 };
 const revsOf = async (glob) => (await db.walk(glob)).files.map(({ rev }) => rev);
 
-const [plain, rival] = [await db.session(), await db.session({ lease: 120 * lease })];
+const [plain, rival] = [await db.session(), await db.session({ lease: { seconds: 120 * lease } })];
 const [session, closed, deleted] = await Promise.all([1, 2, 3].map(() => db.session({ persistent: true })));
 const registration = await db.register("/s", "a", "x");
 await session.set("/s/b", "");

@@ -5,7 +5,7 @@ import { until } from "./fake_node.mjs";
 
 const [url, mode] = process.argv.slice(2);
 const db = new Client(url, { timeout: 60_000 });
-const session = await db.session({ lease: 86_400 });
+const session = await db.session({ lease: { days: 1 } });
 const isFree = async () => (await db.list("/l")).length === 0;
 const realNow = performance.now.bind(performance);
 let skipped = 0;

@@ -65,11 +65,13 @@ await leading;
 assert.deepEqual([(await admin.get("/done")).text, await admin.list("/e"), await admin.list("/ctl/sess")], ["false", [], []]);
 
 // The loop continues if the work returns, meets an outage or a denial, or fails after a loss. The work's own error ends it.
-const own = new Error("a bug");
+const own = new AggregateError([refusal, new Error("a bug")]);
 const works = [
   () => undefined,
   () => Promise.reject(outage),
   () => Promise.reject(refusal),
+  () => Promise.any([Promise.reject(refusal), Promise.reject(outage)]),
+  () => Promise.reject(new SuppressedError(outage, refusal)),
   ({ check }) => admin.delete(check.path, { now: true }).then(() => db.commit(check, put("/done", ""))),
   () => Promise.reject(own),
 ];

@@ -1,5 +1,6 @@
 // Tries each public call with the mistakes that its signature allows. Each gives an error, or one warning. The argument is a node.
 import assert from "node:assert/strict";
+import * as library from "doozer-client";
 import { Client, check, checkHTTP, del, put } from "doozer-client";
 import { until } from "./fake_node.mjs";
 
@@ -132,6 +133,8 @@ const errors = [
   [() => first(db.leaders("/services/www/a")), /is a file, so it has no leader/],
   [() => mirror.get("/a"), /can never have \/a/],
   [async () => (await db.mirror("/dir/**")).get("/dir/*"), /can never have/],
+  [async () => (await db.mirror("/**/x.json")).get("/dir/a"), /can never have/],
+  [async () => (await db.mirror("/*/*")).get("/dir/b/c"), /can never have/],
   [() => brief(db.register("/services/x", "eu/a", "a:1")), /has a slash/],
   [() => brief(db.register("/services", "x1", "a:1")), /belongs to no service/],
   [() => new Client(url, { user: "web" }), /new Client has no option user/],
@@ -168,9 +171,12 @@ const errors = [
   [() => register(undefined, { ttl: 30 }), /register has no option ttl/],
   [() => register({ run, intervall: 1000 }), /health check has no option intervall/],
   [() => checkHTTP(url, 5000), /checkHTTP has an argument/],
-  [() => brief(db.mirror("/dir/*", { save: "copy.json", wait: 3 })), /for 3 s, write 3000/],
-  [async () => (await db.register("/services/x", "c", "c:1")).drain(2), /for 2 s, write 2000/],
-  [() => brief(db.session({ lease: 10_000 })), /lease is in seconds.*write 10$/],
+  [() => brief(db.session({ lease: 3601 })), /at most 3600.*\{ seconds: 3601 \}$/],
+  [() => brief(db.session({ lease: "30000" })), /at most 3600/],
+  [() => db.lead("/leader", run, { lease: 30_000 }), /at most 3600/],
+  [() => brief(db.session({ lease: { hour: 8 } })), /lease has no option hour/],
+  [() => brief(db.session({ lease: {} })), /a duration above 0/],
+  [() => brief(db.session({ lease: { days: 2 } })), /lease/],
   [() => db.set("/b", "", { ifMatch: rev, ttl: 30 }), /set has no option ifMatch/],
   [async () => (await db.mirror("/dir/*", { check: () => true })).value, /gives no value/],
   [async () => (await db.mirror("/dir/*", { check: () => true })).view.value, /gives no value/],
@@ -194,9 +200,6 @@ const errors = [
 
 const warned = [
   [() => brief(db.discover("/services")), /did you mean "\/services\/www"/],
-  [() => new Client(url, { timeout: 5 }), /for 5 s, write 5000/],
-  [() => register({ run, interval: 10 }), /interval of a health check is in milliseconds/],
-  [() => register({ run, timeout: 60 }), /timeout of a health check is in milliseconds/],
 ];
 
 const quiet = [
@@ -211,12 +214,23 @@ const quiet = [
   () => brief(db.register("/services", "x/a", "a:1")),
   () => brief(db.register("/workers", "eu/a", "a:1")),
   () => register({ run, interval: 1000, failures: 2 }),
-  () => register({ run, interval: 50 }),
+  () => register({ run, interval: 10, timeout: 60 }),
+  () => new Client(url, { timeout: 5 }),
+  async () => (await db.register("/services/x", "c", "c:1")).drain(37.5),
+  async () => (await db.mirror("/**/x.json")).get("/dir/b/x.json"),
+  async () => (await db.mirror("/*/*")).get("/dir/b"),
+  async () => assert.deepEqual((await db.mirror("/dir/*", { check: () => ({ on: false }) })).value, { on: false }),
+  () => Promise.all([busy.waitLost(1), session.waitChange("alive", 1), mirror.wait(rev, 60_000), free(session.lock("/job", { timeout: 60_000, signal }))]),
+  () => db.walk(["/dir/*"]),
   () => gone.get("/dir/a"),
   async () => (await db.mirror("/dir")).get("/dir/b"),
   async () => (await db.mirror("/dir/*", { check: () => true })).get("/dir/a"),
   () => db.set("/c", "").then(async () => db.delete("/c", await db.get("/c"))),
-  () => brief(db.session({ lease: 3000 })),
+  () => brief(db.session({ lease: 3600 })),
+  ...[{ hours: 1, seconds: 1400 }, Temporal.Duration.from({ milliseconds: 5_000_000 })].map((lease) => async () => {
+    await using long = await db.session({ lease });
+    assert.equal(long.lease, 5_000_000);
+  }),
   () => brief(db.session({ lease: 30, label: "test", persistent: true })),
 ];
 
@@ -237,6 +251,37 @@ for (const [call, message] of errors) {
 }
 assert.deepEqual(problems, []);
 assert.deepEqual((await db.walk("/b")).files, []);
+assert.deepEqual((await db.walk("/services/x")).files, []); // also after a drain with a wrong time
+
+// Each exported class that can be closed or released is disposable, and so is each loop.
+const samples = {
+  Client: [async () => new Client(url), (client) => assert.rejects(client.session(), /is closed/)],
+  Lock: [() => session.lock("/disposed"), async () => assert.deepEqual(await db.list("/disposed"), [])],
+  Mirror: [() => db.mirror("/dir/*"), (ended) => assert.throws(() => ended.view, /is closed/)],
+  Registration: [() => db.register("disposed", "a", "a:1"), async () => assert.deepEqual(await db.list("/services/disposed"), [])],
+  Service: [() => db.discover("www"), (ended) => assert.throws(() => ended.active, /is closed/)],
+  Session: [() => db.session(), (ended) => assert.rejects(db.commit(ended.check), /step 1/)],
+};
+const closable = Object.entries(library).filter(([, { prototype }]) => prototype?.close || prototype?.release);
+assert.deepEqual(closable.map(([name]) => name), Object.keys(samples));
+for (const [open, checkEnded] of Object.values(samples)) {
+  const awaited = await open();
+  {
+    await using _ = awaited;
+  }
+  await checkEnded(awaited);
+  const unawaited = await open();
+  {
+    using _ = unawaited;
+  }
+  await until("a plain using has closed it", () => (async () => checkEnded(unawaited))().then(() => true, () => false));
+}
+for (const loop of [db.watch("/dir/*"), db.follow("/dir/*"), db.leaders("/busy"), mirror.changes(), service.updates()]) {
+  {
+    await using _ = loop;
+  }
+  assert.ok((await loop.next()).done);
+}
 
 // Only true, no result and a response that is ok pass a health check.
 const results = [[true], [undefined], [new Response("")], [false, /returned false/], [new Response("", { status: 500 }), /status 500/], [0, /type number/], [null, /null/], [{ status: 1 }, /type object/]];

@@ -89,6 +89,7 @@ RECIPE_TOOLS := patroni postgresql python3-etcd python3-idna
 RUFF         := ruff==0.16.9
 NPM_CHECKERS := @biomejs/biome@2.6.13 typescript@7.1.2 @types/node@26.6.13
 CONDA_TOOLS  := actionlint==1.7.12 kubernetes-helm==4.2.0 kubernetes-server==1.34.3 kubernetes-client==1.34.3
+PYTHON       := python==3.15.1
 CHECKERS     ?= /opt/doozer-checkers
 export PATH  := $(CHECKERS)/bin:$(PATH)
 
@@ -137,7 +138,7 @@ test-all:
 	@$(SUITE) $(ALL_PARTS)
 
 # Install the tools that some tests need, on Debian, as root. Node.js must be installed already, since Debian's is too old.
-# Without micromamba, ruff comes by pip, and CONDA_TOOLS are left out.
+# Without micromamba, ruff comes by pip, and CONDA_TOOLS and the newest Python are left out.
 # A file notes the installed versions, since micromamba can take minutes to load its index.
 tools:
 	dpkg -s $(TOOLS) >/dev/null 2>&1 || { apt-get update -q && \
@@ -149,9 +150,12 @@ tools:
 			micromamba create -q -y -p "$$PWD/conda" -c conda-forge --no-deps $(RUFF) $(CONDA_TOOLS); \
 		echo '$(RUFF) $(CONDA_TOOLS)' >conda/versions; \
 		for tool in ruff actionlint helm kubectl kube-apiserver; do ln -sf ../conda/bin/$$tool bin/; done; \
+		grep -qsxF '$(PYTHON)' python/versions || micromamba create -q -y -p "$$PWD/python" -c conda-forge $(PYTHON); \
+		echo '$(PYTHON)' >python/versions; \
+		ln -sf ../python/bin/python3 bin/python-newest; \
 	else \
 		apt-get install -y -q python3-venv; python3 -m venv venv; venv/bin/pip install -q $(RUFF); ln -sf ../venv/bin/ruff bin/; \
-		echo 'Some tests need actionlint, helm, kubectl and kube-apiserver. Install micromamba, and run make tools again.' >&2; \
+		echo 'Some tests need actionlint, helm, kubectl, kube-apiserver and the newest Python. Install micromamba, and run make tools again.' >&2; \
 	fi
 
 # systemd-resolved is only unpacked, because its installation replaces /etc/resolv.conf.

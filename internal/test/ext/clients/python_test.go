@@ -122,6 +122,22 @@ func TestPythonInServers(t *testing.T) {
 	}
 }
 
+// The newest Python deprecates or removes calls that the library may use. "make tools" installs it.
+func TestNewestPython(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	const newest = "python-newest"
+	testenv.NeedsTool(t, newest)
+	strict := append([]string{newest}, strictPython()[1:]...)
+	checkCases(t, append(strict, pythonTests+"cases.py")...)
+	for _, script := range []string{"doubt.py", "releases.py", "leading.py", "slips.py", "cancellation.py"} {
+		t.Run(script, func(t *testing.T) {
+			t.Parallel()
+			checkProgram(t, slices.Concat(strict, []string{pythonTests + script, webtest.StartLoneNode(t).Web})...)
+		})
+	}
+}
+
 func TestAsyncioFailover(t *testing.T) {
 	t.Parallel()
 	usePython(t)

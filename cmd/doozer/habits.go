@@ -10,8 +10,8 @@ import (
 // habit is a command that people know from another tool, with the equivalent doozer command. A habit is
 // not an alias: the typed command still fails, but its error ends with the advice.
 //
-// A pattern has words, flags in any order, and placeholders, which habits_match.go explains. Words in
-// lower case also match in upper case.
+// A pattern has words, flags in any order, and placeholders. Words in lower case also match in upper
+// case. fitsWord says what each placeholder matches.
 type habit struct {
 	typed  string // patterns, separated by " | ". The manual shows the first
 	advice string // the command to suggest, with the placeholders of the patterns
@@ -36,8 +36,7 @@ const (
 func habitTable() []toolHabits {
 	return []toolHabits{
 		{"etcdctl", []habit{
-			// Flags that select the cluster come first: other advice would drop them, and so address
-			// another cluster.
+			// Flags that select the cluster come first, since no other advice helps without them.
 			{
 				typed:  "--endpoints=<urls> ... | -http-addr=<urls> ... | -server=<urls> ...",
 				advice: "doozer -a <address> status", note: "-a names the nodes, whose port is 8046 by default",
@@ -46,11 +45,11 @@ func habitTable() []toolHabits {
 				typed:  "--cacert=<ca> ... | --user=<login> ... | --password=<value> ... | -token=<value> ...",
 				advice: "doozer -client-file <client-file> status", note: "a client file has the CA and the secret",
 			},
-			{typed: "get <prefix> --prefix", advice: "doozer walk <prefix>**"},
-			{typed: "get <prefix> --prefix --keys-only | get <prefix> --keys-only", advice: "doozer find <prefix>**"},
+			{typed: "get <prefix> --prefix", advice: "doozer walk '<prefix>**'"},
+			{typed: "get <prefix> --prefix --keys-only | get <prefix> --keys-only", advice: "doozer find '<prefix>**'"},
 			{typed: "get <path> --print-value-only | get <path> -raw", advice: "doozer get -o raw <path>"},
-			{typed: "get <prefix> --prefix --print-value-only", advice: "doozer walk -o raw <prefix>**"},
-			{typed: "get <prefix> --prefix -w=json", advice: "doozer walk -o json <prefix>**"},
+			{typed: "get <prefix> --prefix --print-value-only", advice: "doozer walk -o raw '<prefix>**'"},
+			{typed: "get <prefix> --prefix -w=json", advice: "doozer walk -o json '<prefix>**'"},
 			{typed: "get <path> --rev=<rev>", advice: "doozer get -r <rev> <path>"},
 			{
 				typed:  "get <path> -w=json | get <path> --write-out=json | get <path> -json",
@@ -59,7 +58,7 @@ func habitTable() []toolHabits {
 			{typed: "put <path>", advice: "doozer put <path> -", note: "the value - means standard input"},
 			{typed: "del <path>", advice: "doozer rm <path>", note: "rm needs no revision"},
 			{typed: "del <path> --prefix | rm <path> --prefix", advice: "doozer deldir <path>", note: noteDeldir},
-			{typed: "watch <prefix> --prefix | watch <prefix> --recursive", advice: "doozer watch <prefix>**"},
+			{typed: "watch <prefix> --prefix | watch <prefix> --recursive", advice: "doozer watch '<prefix>**'"},
 			{
 				typed:  "lease grant <time> | put <path> <value> --lease=<id>",
 				advice: "doozer put -ttl <time> <path> <value>", note: noteTTL,
@@ -92,8 +91,8 @@ func habitTable() []toolHabits {
 		{"consul", []habit{
 			{typed: "kv get <path>", advice: "doozer get -o raw <path>"},
 			{
-				typed:  "kv get -recurse <prefix> | get -recurse <prefix> | get --recursive <prefix> | get -r <prefix>",
-				advice: "doozer walk <prefix>**",
+				typed:  "kv get -recurse <prefix> | get -recurse <prefix> | get --recursive <prefix>",
+				advice: "doozer walk '<prefix>**'",
 			},
 			{typed: "kv get -keys <path> | get -keys <path>", advice: "doozer ls <path>"},
 			{typed: "kv get -detailed <path> | get -detailed <path>", advice: "doozer stat -o json <path>"},
@@ -150,29 +149,29 @@ func habitTable() []toolHabits {
 			{typed: "GET <path>", advice: "doozer get -o raw <path>"},
 			{typed: "SET <path> <value>", advice: "doozer put <path> <value>"},
 			{typed: "keys * | keys | scan ...", advice: "doozer find"},
-			{typed: "keys <glob>", advice: "doozer find <glob>", note: "only ** matches slashes"},
-			{typed: "keys <prefix>", advice: "doozer find <prefix>**"},
+			{typed: "keys <glob>", advice: "doozer find '<glob>'", note: "only ** matches slashes"},
+			{typed: "keys <prefix>", advice: "doozer find '<prefix>**'"},
 			{typed: "exists <path>", advice: "doozer stat <path>"},
 			{typed: "ttl <path>", advice: "doozer stat <path>"},
 			{
 				typed:  "expire <path> <time> | setex <path> <time> <value> | set <path> <value> ex <time>",
 				advice: "doozer put -ttl <time> <path> <value>", note: noteTTL,
 			},
-			{typed: "monitor", advice: "doozer watch /**"},
+			{typed: "monitor", advice: "doozer watch '/**'"},
 			{typed: "ping | info", advice: "doozer status"},
 		}},
 		{"Unix", []habit{
 			{typed: "cat <path> | read <path> | show <path>", advice: "doozer get -o raw <path>"},
-			{typed: "get <path>", after: client.ErrIsDir, advice: "doozer walk <path>/**"},
-			{typed: "get <glob>", after: client.ErrBadPath, advice: "doozer walk <glob>"},
-			{typed: "ls <glob> | stat <glob> | tree <glob>", after: client.ErrBadPath, advice: "doozer find <glob>"},
+			{typed: "get <path>", after: client.ErrIsDir, advice: "doozer walk '<path>/**'"},
+			{typed: "get <glob>", after: client.ErrBadPath, advice: "doozer walk '<glob>'"},
+			{typed: "ls <glob> | stat <glob> | tree <glob>", after: client.ErrBadPath, advice: "doozer find '<glob>'"},
 			{typed: "ls -R <path> | ls -r <path> | ls -lR <path> | ls --recursive <path>", advice: "doozer tree <path>"},
 			{typed: "ls -la <path> | ls -al <path> | ls -lh <path> | ll <path>", advice: "doozer ls -l <path>"},
 			{typed: "list <path> | dir <path>", advice: "doozer ls <path>"},
-			{typed: "find <path> -name=<name>", advice: "doozer find <path>/**<name>"},
+			{typed: "find <path> -name=<name>", advice: "doozer find '<path>/**<name>'"},
 			{
 				typed:  "grep -r <text> <path> | grep <text> <path> | search <text> <path>",
-				advice: "doozer walk -o json <path>/**", note: "pipe the files to grep, one a line",
+				advice: "doozer walk -o json '<path>/**'", note: "pipe the files to grep, one a line",
 			},
 			{
 				typed: "rm -r <path> | rm -R <path> | rm -rf <path> | rm -fr <path> | rm --recursive <path> | " +
@@ -181,7 +180,7 @@ func habitTable() []toolHabits {
 			},
 			{
 				typed: "rm <glob>", after: client.ErrBadPath,
-				advice: "doozer find <glob>", note: "rm deletes one file, and deldir a directory; find lists the matches",
+				advice: "doozer find '<glob>'", note: "rm deletes one file, and deldir a directory; find lists the matches",
 			},
 			{typed: "cp -r <path> <to> | cp -R <path> <to> | copy <path> <to>", advice: "doozer cp <path> <to>"},
 			{typed: "move <path> <to> | rename <path> <to>", advice: "doozer mv <path> <to>"},
@@ -196,15 +195,6 @@ func habitTable() []toolHabits {
 		}},
 	}
 }
-
-// pathPatterns lists doozer's own commands that take paths. If a path has a missing or extra slash, the
-// error suggests the same command with the corrected path.
-const pathPatterns = "get <path> | put <path> <value> | ls <path> | edit <path> | rm <path> | stat <path> | " +
-	"tree <path> | add <path> | touch <path> | deldir <path> | getdir <path> | leader <path> | " +
-	"set <path> <rev> | del <path> <rev> | cp <path> <to> | export <path> <file> | import <file> <path> | " +
-	"find <files> | walk <files> | watch <files> | wait <files> | log <files> | undo <files> | locks <files> | " +
-	"mv <path> <to> | diff <path> <to> | lock <path> <command...> | exec <path> <command...> | " +
-	"elect <path> <value> <command...> | register <path> <value> <command...>"
 
 // patternsOf splits a list of patterns.
 func patternsOf(typed string) []string { return strings.Split(typed, " | ") }

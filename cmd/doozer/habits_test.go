@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,7 @@ var update = flag.Bool("update", false, "write the tables of doc/other-tools.md"
 func adviceFor(args ...string) (status int, advice string) {
 	var stderr bytes.Buffer
 	status = run(args, strings.NewReader(""), io.Discard, &stderr)
-	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), "; try: ")
+	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), ", try: ")
 	return status, advice
 }
 
@@ -43,7 +44,7 @@ func adviceWithoutManual(args ...string) (status int, advice string) {
 	p.Manual = nil
 	var stderr bytes.Buffer
 	status = subcmd.ReportError(&stderr, addAdvice(p, args, p.Run(args)))
-	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), "; try: ")
+	_, advice, _ = strings.Cut(strings.TrimSpace(stderr.String()), ", try: ")
 	return status, advice
 }
 
@@ -78,6 +79,8 @@ func TestAdvisedCommandsWork(t *testing.T) {
 			switch verb := advisedVerb(h.advice); {
 			case verb == "deldir", verb == "undo":
 				path, script = top, "%s -f" // there is no terminal
+			case verb == "put":
+				script = "echo v | %s"
 			case verb == "watch":
 				script = "%s -r " + fmt.Sprint(rev) + " -exec sh -c 'exit 42' || test $? = 42"
 			case verb == "leader":
@@ -91,77 +94,46 @@ func TestAdvisedCommandsWork(t *testing.T) {
 			}
 			fill := strings.NewReplacer("<path>", path, "<prefix>", top+"/", "<glob>", top+"/*", "<to>", top+"/b",
 				"<rev>", fmt.Sprint(rev), "<time>", "600", "<value>", "v", "<text>", "v", "<name>", "a", "<user>", "ann",
-				"<file>", "tree.snap", "<export>", "kv.json", "<login>", "ann:secret", anyCommand, "true",
+				"<file>", "tree.snap", "<export>", "kv.json", "<login>", "ann:secret", "<command...>", "true",
 				"<count>", "3", "<address>", admin.Addr(), "<client-file>", os.Getenv("DOOZER_CLIENT_FILE")).Replace
 
-			want, wantStatus := (&guess{advice: fill(h.advice)}).command(), cli.ExitUsage
+			want, wantStatus := strings.ReplaceAll(fill(h.advice), "//", "/"), cli.ExitUsage
 			if h.after != nil {
 				wantStatus = subcmd.ExitStatus(h.after)
 			}
 			for _, pattern := range patternsOf(h.typed) {
-				if status, advice := adviceWithoutManual(strings.Fields(fill(pattern))...); status != wantStatus || fill(advice) != want {
-					t.Errorf("%s: status %d and %q, want %d and %q", pattern, status, advice, wantStatus, want)
+				if status, advice := adviceWithoutManual(strings.Fields(fill(pattern))...); status != wantStatus || advice != h.advice {
+					t.Errorf("%s: status %d and %q, want %d and %q", pattern, status, advice, wantStatus, h.advice)
 				}
 			}
 			shell(fmt.Sprintf(script, want))
 		}
 	}
-
-	t.Setenv("EDITOR", "true")
-	for _, pattern := range patternsOf(pathPatterns) {
-		fill := func(path string) string {
-			return strings.NewReplacer("<path>", path, "<files>", path, "<to>", "/b", "<rev>", "-1", "<file>", "-",
-				anyCommand, "true").Replace(pattern)
-		}
-		status, advice := adviceFor(strings.Fields(fill("services/app/a"))...)
-		if strings.Replace(advice, anyCommand, "true", 1) != "doozer "+fill("/services/app/a") {
-			t.Errorf("%s: status %d and %q", pattern, status, advice)
-		}
-	}
 }
 
-func TestAdviceRepeatsOnlySafeArguments(t *testing.T) {
+// The advice is a row of the table, with none of the user's words. Other errors get no advice.
+func TestAdviceIsARowOrAbsent(t *testing.T) {
 	addr := testnode.MustServe(t)
 	t.Setenv("DOOZER_URI", addr)
 	testnode.Write(t, addr, "/d/a")
+	export := filepath.Join(t.TempDir(), "kv.json")
+	assert.Equal(t, nil, os.WriteFile(export, []byte(`[{"key": "a b", "flags": 0, "value": "dg=="}]`), 0o600))
 	for line, want := range map[string]string{
-		"rm -r -f d/":                             "doozer deldir <path>",
-		"deldir -f /d/":                           "",
-		"cp /d /e/":                               "",
-		"cp -r /d /e/":                            "doozer cp /d /e/",
-		"mv d/a e/":                               "doozer mv /d/a /e/",
-		"set /a ":                                 "",
-		"rm -r -f d":                              "doozer deldir /d",
-		"rm -rf ":                                 "doozer deldir <path>",
-		"rm -r /d/*":                              "doozer deldir <path>",
-		"del /d --prefix --from-key":              "doozer deldir <path>",
-		"del /d --prefix=false":                   "",
-		"rm -r /d -a " + addr:                     "doozer -a " + addr + " deldir /d",
-		"-client-file staging rm -r /d":           "doozer -client-file staging deldir /d",
-		"rm -r /d -a ann:secret@" + addr:          "doozer -a <address> deldir /d",
-		"rm -r /d -a doozer:?sk=s&ca=" + addr:     "doozer -a <address> deldir /d",
-		"del /d --prefix --endpoints " + addr:     "doozer -a <address> status",
-		"kv put db/password secret":               "doozer put /db/password <value>",
-		"put -ttl 5 db/password -- -secret":       "doozer -ttl 5 put /db/password <value>",
-		"history /a;b":                            "doozer log <path>",
-		"snapshot save $(id)":                     "doozer-backup snapshot -o <file>",
-		"get  --prefix":                           "doozer walk '/**'",
-		"get -r 1 /":                              "doozer -r 1 walk '/**'",
-		"get /d/a -w json":                        "doozer get -o json /d/a",
-		"KEYS user:*":                             "doozer find '/user:*'",
-		"member list -w table":                    "doozer members",
+		"-a " + addr + " rm -r -f d/":             "doozer deldir <path>",
+		"kv put db/password secret":               "doozer put <path> <value>",
+		"get /d/a -w json":                        "doozer get -o json <path>",
 		"get /d --prefix --limit 5":               "doozer walk '<prefix>**'",
-		"services register -name=web -port=80":    "doozer help register",
-		"maint":                                   "doozer help drain",
-		"maint -enable -service=web -reason=disk": "doozer help drain",
+		"get /d --keys-only --prefix":             "doozer find '<prefix>**'",
+		"KEYS user:*":                             "doozer find '<glob>'",
+		"member list -w table":                    "doozer members",
 		"maint -disable -service web":             "doozer help undrain",
-		"apply -f settings.json":                  "doozer help import",
-		"log -n 3 /d/a":                           "doozer log -limit 3 /d/a",
 		"history":                                 "doozer log <path>",
+		"import " + export + " /":                 "",
+		"put /a -x":                               "",
+		"deldir -f /d/":                           "",
 		"get /a;b":                                "",
 		"get -r 5":                                "",
 		"set /a 5 -z":                             "",
-		"put /a -x":                               "",
 		"log -user ann -limit x":                  "",
 		"lock -lease x /a curl --cacert=ca.pem /": "",
 	} {
@@ -183,8 +155,8 @@ func TestManualHasHabits(t *testing.T) {
 		}
 		want += fmt.Sprintf("\n## %s\n\n| instead of | type | note |\n|---|---|---|\n", tool.tool)
 		for _, h := range tool.habits {
-			typed := "`" + strings.Replace(patternsOf(h.typed)[0], " "+anyWords, "", 1) + "`"
-			want += fmt.Sprintf("| %s | `%s` | %s |\n", typed, (&guess{advice: h.advice}).command(), h.note)
+			typed := "`" + shownPattern(patternsOf(h.typed)[0]) + "`"
+			want += fmt.Sprintf("| %s | `%s` | %s |\n", typed, h.advice, h.note)
 		}
 	}
 	if *update {

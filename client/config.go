@@ -262,8 +262,9 @@ func (cfg Config) withEnv(getenv func(key string) string) Config {
 // DialEnv connects to the cluster that the environment names, as the command-line tools do: by the
 // client file in DOOZER_CLIENT_FILE, or the address in DOOZER_URI. If neither is set, it uses the
 // client file ~/.doozer-client, or /etc/doozer/client, or else the address 127.0.0.1:8046.
-// It returns an error if the two variables name different clusters, or if one of them looks misspelt:
-// see doc/clients.md#which-cluster. [Config.WithEnv] lists the other variables.
+// It returns an error if the two variables name different clusters, or if an empty or unknown variable
+// would lead to another cluster or login: see doc/clients.md#which-cluster. [Config.WithEnv] lists the
+// other variables.
 func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx) }
 
 // DialEnv is like the function [DialEnv], with a configuration.
@@ -281,7 +282,7 @@ func (cfg Config) FromEnv() (_ Config, uri string, err error) {
 	cfg = cfg.Revealed().withEnv(os.Getenv)
 	uri, f, err := clientfile.Given{
 		HasSecret: cfg.Secret != "" || cfg.noSecret != nil, HasCA: cfg.TLS.CA != "",
-		Getenv: os.Getenv, Variables: os.Environ(),
+		Getenv: os.Getenv, Variables: os.Environ(), SecretInCode: ownSecret,
 	}.Choose()
 	if err != nil {
 		return given, "", err

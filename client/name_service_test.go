@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 )
@@ -87,7 +88,7 @@ func TestNameServiceIsGone(t *testing.T) {
 func TestFromEnv(t *testing.T) {
 	for _, pair := range os.Environ() {
 		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "DOOZER_") {
-			t.Setenv(name, "")
+			testenv.Unsetenv(t, name)
 		}
 	}
 	t.Setenv("DOOZER_URI", "10.0.0.1:8046")
@@ -96,8 +97,7 @@ func TestFromEnv(t *testing.T) {
 	assert.Equal(t, []any{nil, "10.0.0.1:8046", "rw", true}, []any{err, uri, cfg.Revealed().Secret, cfg.Patient})
 
 	file := filepath.Join(t.TempDir(), "web.client")
-	t.Setenv("DOOZER_URI", "")
-	t.Setenv("DOOZER_RWSECRET", "")
+	testenv.Unsetenv(t, "DOOZER_URI", "DOOZER_RWSECRET")
 	t.Setenv("DOOZER_CLIENT_FILE", file)
 	_, _, err = Config{}.FromEnv()
 	assert.T(t, errors.Is(err, os.ErrNotExist), err)

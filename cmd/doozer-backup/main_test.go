@@ -34,9 +34,13 @@ func TestMain(m *testing.M) {
 // Each script has the journals good and gap (package testjournal) in its folder, and a node of its
 // own.
 func TestScripts(t *testing.T) {
+	public := testenv.PublicDir(t)
 	testscript.Run(t, testscript.Params{
-		Dir:   "testdata",
-		Setup: setup,
+		Dir: "testdata",
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("PUBLIC", public)
+			return setup(env)
+		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"modes": scriptcmd.Modes,
 			"fails": fails,

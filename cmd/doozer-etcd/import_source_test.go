@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestImportFlagsAsPeopleTypeThem(t *testing.T) {
@@ -49,7 +50,7 @@ func TestImportUsesClientFile(t *testing.T) {
 		assert.Equal(t, []any{"1", nil}, []any{string(value), err})
 	}
 	importTo("/flag", "-client-file", path)
-	t.Setenv("DOOZER_URI", "")
+	testenv.Unsetenv(t, "DOOZER_URI")
 	t.Setenv(clientfile.Variable, path)
 	importTo("/variable")
 	importTo("/address", "-a", j.admin.Addr())
@@ -58,8 +59,7 @@ func TestImportUsesClientFile(t *testing.T) {
 func TestDefaultClientFileRedirectsNoImport(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
-	t.Setenv("DOOZER_URI", "")
-	t.Setenv(clientfile.Variable, "")
+	testenv.Unsetenv(t, "DOOZER_URI", clientfile.Variable)
 	file := &clientfile.File{Nodes: []string{"production.test:8046"}, Secret: "secret"}
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(file.Text()), 0o600))
 

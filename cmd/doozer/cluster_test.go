@@ -22,16 +22,22 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/proc"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/platform"
 	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/text/secretenv"
 )
 
 // These scripts have real nodes, processes of their own, which "nodes" starts.
-func TestCluster(t *testing.T) {
+func TestCluster(t *testing.T) { runClusterScripts(t, platform.Union()) }
+
+func TestEachPlatformWithNodes(t *testing.T) { inEachPlatform(t, runClusterScripts) }
+
+func runClusterScripts(t *testing.T, p platform.Platform) {
 	testscript.Run(t, testscript.Params{
 		Files: scriptsIn(t, filepath.Join("testdata", "cluster")),
 		Setup: func(env *testscript.Env) error {
+			enterPlatform(env, p)
 			env.Values[theProcesses] = map[string]*testcluster.Node{}
 			return errors.Join(reserveAddr(env, "NOBODY"), reserveAddr(env, "DOOZER_URI"))
 		},
@@ -137,7 +143,7 @@ func startNode(ctx context.Context, ts *testscript.TestScript, name string, flag
 	usual := []string{"-l", addrs[0], "-w", "false", "-pulse", "0.1", "-fill", "0.5"}
 	usual = append(usual, strings.Fields(ts.Getenv("NODE_FLAGS"))...)
 	cmd := exec.Command("doozerd", append(usual, flags...)...)
-	cmd.Env = os.Environ()
+	cmd.Env = append(os.Environ(), ts.Value(thePlatform).([]string)...)
 	for _, variable := range []string{secretenv.RWVariable, secretenv.ROVariable} {
 		if secret := ts.Getenv(variable); secret != "" {
 			cmd.Env = append(cmd.Env, variable+"="+secret)

@@ -29,6 +29,7 @@ import (
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/platform"
 	"github.com/ha/doozer/internal/test/kit/scriptcmd"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
@@ -68,7 +69,10 @@ func newPatientInvocation(in io.Reader, stdout, stderr io.Writer) *subcmd.Invoca
 const steadyNodes = "STEADY_NODES"
 
 // patientMain is the program doozer of the tests.
-func patientMain() { runProcess(newPatientInvocation(os.Stdin, os.Stdout, os.Stderr)) }
+func patientMain() {
+	unsetEmptyVariables()
+	runProcess(newPatientInvocation(os.Stdin, os.Stdout, os.Stderr))
+}
 
 // The packages of the programs that some tests start.
 const (
@@ -107,8 +111,12 @@ func heedSignals() {
 const aNode = "node"
 
 // Each script has a node of its own, that DOOZER_URI names; "alone" has it lose
-// its majority. Lines that begin with [tool:fish] need that program.
-func TestScripts(t *testing.T) {
+// its majority. Lines that begin with [tool:fish] need that program. All users can enter
+// the directory $PUBLIC, which the scripts share.
+func TestScripts(t *testing.T) { runScripts(t, platform.Union()) }
+
+func runScripts(t *testing.T, p platform.Platform) {
+	public := testenv.PublicDir(t)
 	testscript.Run(t, testscript.Params{
 		Files: scriptsIn(t, "testdata"),
 		Setup: func(env *testscript.Env) error {
@@ -117,6 +125,8 @@ func TestScripts(t *testing.T) {
 				return err
 			}
 			env.Defer(end)
+			enterPlatform(env, p)
+			env.Setenv("PUBLIC", public)
 			env.Setenv("DOOZER_URI", addr)
 			env.Setenv("ADDR", addr)
 			env.Values[aNode] = n

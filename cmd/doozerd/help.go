@@ -67,7 +67,7 @@ func program() *cli.Program {
 				{
 					Name: "DOOZERD_<FLAG>",
 					Text: "a flag, as in DOOZERD_MAX_BYTES=2GB. Empty means unset, but is an error for a flag " +
-						"that guards data or access, such as -data-dir or -tlscert",
+						"that names the cluster, or guards data or access, such as -peers, -data-dir or -tlscert",
 				},
 				{
 					Name: "DOOZER_RWSECRET",
@@ -87,7 +87,8 @@ func program() *cli.Program {
 					Text: "the secret for metrics and health only; also with _FILE",
 				},
 			},
-			Notes: "All nodes of a cluster need the same secrets. An empty secret is an error,\nunless -open-writes or -open-reads is set.\n",
+			Notes: "All nodes of a cluster need the same secrets. An empty secret is an error,\nunless -open-writes or -open-reads is set. So is an unknown DOOZER_ variable\n" +
+				"at a node that lacks a secret, and listens on more than loopback.\n",
 		},
 		cli.Topic{
 			Title: "Exit status",

@@ -31,7 +31,9 @@ import (
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/sys/lookup"
 	"github.com/ha/doozer/internal/sys/proc"
+	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/secretenv"
+	env "github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -185,7 +187,24 @@ func (opt *options) readSecrets() (err error) {
 	if err == nil && opt.peer.OpenReads {
 		opt.peer.Secrets = opt.peer.Secrets.WithOpenReads()
 	}
-	return cmp.Or(err, opt.checkEmptySecrets())
+	return cmp.Or(err, opt.checkEmptySecrets(), opt.checkUnknownSecrets())
+}
+
+// checkUnknownSecrets returns an error if the node would be open to other machines without a flag that asks
+// for that, and the environment has an unknown variable of Doozer, which may be the misspelt secret.
+func (opt *options) checkUnknownSecrets() error {
+	isReachable := slices.ContainsFunc([]string{opt.peer.Addr, opt.web, opt.etcd.addr}, func(addr string) bool {
+		return addr != "" && !hostport.IsLoopback(addr)
+	})
+	const format = "there is no variable %q, and without %s the node is open: rename or unset it, or add %s"
+	switch name := env.Environ(os.Environ()).Unknown(); {
+	case name == "", !isReachable, opt.openWrites:
+	case !secrets.IsSet(secretenv.RWVariable):
+		return fmt.Errorf(format, name, secretenv.RWVariable, "-open-writes")
+	case !secrets.IsSet(secretenv.ROVariable) && !opt.peer.OpenReads:
+		return fmt.Errorf(format, name, secretenv.ROVariable, "-open-reads")
+	}
+	return nil
 }
 
 // checkEmptySecrets returns an error if an empty variable would open the node without a flag that asks

@@ -227,7 +227,7 @@ func TestRollNamesRefusedSettings(t *testing.T) {
 
 	for _, c := range []struct{ file, line, edited, says string }{
 		{"node/doozerd.conf", `data-dir = .*`, "data-dir =", "-data-dir: the value is empty"},
-		{"prod.cluster", `DOOZER_METRICS_SECRET=.*`, "DOOZER_METRICS_SECRET='<secret>'", "DOOZER_METRICS_SECRET looks like"},
+		{"prod.cluster", `DOOZER_METRICS_SECRET=.*`, "DOOZER_METRICS_SECRET='<secret>'", "DOOZER_METRICS_SECRET is a command"},
 	} {
 		text, err := os.ReadFile(c.file)
 		assert.Equal(t, nil, err)

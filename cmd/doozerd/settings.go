@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/text/redact"
+	env "github.com/ha/doozer/internal/text/variables"
 )
 
 // variables is the prefix of the environment variables that set flags.
@@ -64,7 +65,7 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 	opt, err := buildOptions(append(settings.Args(beside), args...))
 	if err == nil {
 		opt.empty, opt.peer.Command = empty, commandFor(opt, settings.Given(fs))
-		err = cmp.Or(places.CheckEmptyVariables(opt.given), opt.checkSupersedeChoice())
+		err = cmp.Or(places.CheckEmptyVariables(opt.given), opt.checkEmptyNameService(), opt.checkSupersedeChoice())
 	} else {
 		err = settings.Blame(beside, err, func(fewer []settings.Setting) error {
 			_, err := buildOptions(append(settings.Args(fewer), args...))
@@ -72,6 +73,17 @@ func parseSettings(args []string, help io.Writer) (*options, error) {
 		})
 	}
 	return opt, err
+}
+
+// checkEmptyNameService returns an error if the variable of the name service is empty, and the node would
+// bootstrap a cluster of its own instead.
+func (opt *options) checkEmptyNameService() error {
+	for _, name := range []string{variables + "B", "DOOZER_BOOT_URI"} {
+		if env.Environ(os.Environ()).IsEmpty(name) && opt.names == "" && !opt.given["b"] && len(opt.peer.Attach) == 0 {
+			return fmt.Errorf("%s is empty: give it a value, or unset it", name)
+		}
+	}
+	return nil
 }
 
 // withoutEmpty separates out the settings that have no value, if their default is harmless. Templates

@@ -14,6 +14,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/cmd/internal/settings"
+	"github.com/ha/doozer/internal/test/kit/platform"
 )
 
 // settingsFile writes one, and returns its path.
@@ -49,8 +50,14 @@ func TestWrongSettings(t *testing.T) {
 	file := settingsFile(t, "c = a/b")
 	for _, c := range []struct{ variable, value, args, says string }{
 		{"DOOZERD_FILL", "soon", "", "DOOZERD_FILL: "},
-		{"DOOZERD_DATA_DIR", "", "", "DOOZERD_DATA_DIR: -data-dir: the value is empty"},
-		{"DOOZERD_TLSCERT", "", "", "DOOZERD_TLSCERT: -tlscert: the value is empty"},
+		{"DOOZERD_DATA_DIR", "", "", "DOOZERD_DATA_DIR is empty"},
+		{"DOOZERD_PEERS", "", "-members 3", "DOOZERD_PEERS is empty"},
+		{"DOOZERD_A", " ", "", "DOOZERD_A is empty"},
+		{"DOOZERD_MEMBERS", "", "", "DOOZERD_MEMBERS is empty"},
+		{"DOOZERD_CLUSTER_NAME", "", "", "DOOZERD_CLUSTER_NAME is empty"},
+		{"DOOZER_BOOT_URI", "", "", "DOOZER_BOOT_URI is empty"},
+		{"DOOZERD_RWSECRET", "a", "", "DOOZERD_RWSECRET: there is no such setting: is it DOOZER_RWSECRET?"},
+		{"DOOZERD_TLSCERT", "", "", "DOOZERD_TLSCERT is empty"},
 		{"DOOZERD_HIST", "0", "", "DOOZERD_HIST: "},
 		{"DOOZERD_HISTBYTE", "1", "", "DOOZERD_HISTBYTE: there is no such setting: is it DOOZERD_HISTBYTES?"},
 		{"DOOZERD_LOGLEVEL", "loud", "", "DOOZERD_LOGLEVEL: "},
@@ -67,6 +74,19 @@ func TestWrongSettings(t *testing.T) {
 			assert.T(t, strings.HasPrefix(out, "doozerd: "+c.says), out)
 		})
 	}
+}
+
+// An empty variable is harmless if its setting has a value elsewhere, or only turns a feature off. So
+// are the variables of links to a Service or container with the name doozerd.
+func TestHarmlessVariables(t *testing.T) {
+	empty := strings.Fields("DOOZERD_PEERS= DOOZERD_MEMBERS= DOOZERD_DATA_DIR= DOOZERD_ETCD= DOOZER_BOOT_URI=")
+	for _, pair := range append(platform.Union().Variables, empty...) {
+		name, value, _ := strings.Cut(pair, "=")
+		t.Setenv(name, value)
+	}
+	file := settingsFile(t, "members = 1", "data-dir = "+t.TempDir())
+	_, err := parseSettings([]string{"-config", file, "-peers", "127.0.0.1:8046"}, io.Discard)
+	assert.Equal(t, nil, err)
 }
 
 // -check reports errors, and begins no node. A port in use is an error, unless a doozerd has it:

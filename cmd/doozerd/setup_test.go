@@ -18,10 +18,11 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/test/kit/freeaddr"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestInit(t *testing.T) {
-	t.Chdir(t.TempDir())
+	t.Chdir(testenv.PublicDir(t))
 	expect := func(status int, line, says string) {
 		t.Helper()
 		var out bytes.Buffer
@@ -70,6 +71,8 @@ func TestInit(t *testing.T) {
 	assert.Equal(t, nil, os.Chmod("prod.cluster", 0o644))
 	expect(1, "join -dir n prod.cluster", "chmod o= prod.cluster")
 	expect(1, "init prod"+peers, "chmod o= prod.cluster")
+	assert.Equal(t, nil, os.Chmod(".", 0o700))
+	expect(0, "init prod"+peers, "nothing has changed")
 }
 
 // A member is in the cluster file even while it is down. A replaced one is not.
@@ -126,6 +129,13 @@ func TestSecretsThatOpenTheNode(t *testing.T) {
 		{"DOOZER_RWSECRET_FILE=", "-open-reads", "DOOZER_RWSECRET_FILE is empty"},
 		{"DOOZER_RWSECRET=a,DOOZER_ROSECRET=", "", "add -open-reads"},
 		{"DOOZER_RWSECRET=$(openssl rand -hex 24)", "", "Nothing expands"},
+		{"DOOZER_RWSECRET=$SECRET_V2", "", "Nothing expands"},
+		{"DOOZER_RWSECRET=<k9$Tq2{vLx}8Zp!w>,DOOZER_ROSECRET=$kTq2vLx8Zpw", "", ""},
+		{"DOOZER_RWSECERT=a", "-w 0.0.0.0:0", `no variable "DOOZER_RWSECERT"`},
+		{"DOOZER_RWSECRET=a,DOOZER_RO_SECRET=b", "-w 0.0.0.0:0", "without DOOZER_ROSECRET"},
+		{"DOOZER_RWSECRET=a,DOOZER_ROSECRET=b,DOOZER_VERSION=1", "-w 0.0.0.0:0", ""},
+		{"DOOZER_RWSECRET=a,DOOZER_VERSION=1", "-w 0.0.0.0:0 -open-reads", ""},
+		{"DOOZER_VERSION=1", "", ""},
 		{"DOOZER_RWSECRET=aDOOZER_ROSECRET=b", "", "a line break is missing"},
 		{"DOOZER_RWSECRET=,DOOZER_ROSECRET=", "-open-writes", ""},
 		{"DOOZER_RWSECRET=a,DOOZER_ROSECRET=", "-open-reads", ""},
@@ -147,13 +157,16 @@ func TestSecretsThatOpenTheNode(t *testing.T) {
 func TestDialEnvWithClientFile(t *testing.T) {
 	t.Setenv("DOOZER_RWSECRET", "for-writes")
 	addr, home := startNode(t).addr(), t.TempDir()
-	t.Setenv("DOOZER_RWSECRET", "")
+	testenv.Unsetenv(t, "DOOZER_RWSECRET")
 	t.Setenv("HOME", home)
 	f := clientfile.File{Nodes: []string{addr}, Secret: "for-writes"}
 	assert.Equal(t, nil, os.WriteFile(filepath.Join(home, ".doozer-client"), []byte(f.Text()), 0o600))
 
 	for uri, want := range map[string]error{"": nil, addr: client.ErrPermission} {
 		t.Setenv("DOOZER_URI", uri)
+		if uri == "" {
+			testenv.Unsetenv(t, "DOOZER_URI")
+		}
 		c, err := client.DialEnv(t.Context())
 		assert.Equal(t, nil, err)
 		_, err = c.Set(t.Context(), "/a", -1, nil)

@@ -26,7 +26,7 @@ func TestWrongTLS(t *testing.T) {
 	ca := securetest.New(t, "ca")
 	good, other := ca.Node(t), ca.Sign(t, time.Hour, x509.ExtKeyUsageServerAuth, "10.0.0.1")
 	old := ca.Sign(t, 14*time.Minute, x509.ExtKeyUsageServerAuth, "127.0.0.1") // it began an hour ago
-	open := filepath.Join(t.TempDir(), "key")
+	open := filepath.Join(testenv.PublicDir(t), "key")
 	key, err := os.ReadFile(good.Key)
 	assert.Equal(t, nil, err)
 	assert.Equal(t, nil, os.WriteFile(open, key, 0o644))
@@ -79,9 +79,13 @@ func TestCheckWhileRunning(t *testing.T) {
 	assert.Equal(t, 0, got, says)
 }
 
-// A key that all users can read is accepted only where a container has it for itself.
+// A key that all users can read is accepted only in a container or in a private directory.
 func TestOpenKey(t *testing.T) {
 	files := securetest.New(t, "ca").Node(t)
+	key, err := os.ReadFile(files.Key)
+	assert.Equal(t, nil, err)
+	files.Key = filepath.Join(testenv.PublicDir(t), "key")
+	assert.Equal(t, nil, os.WriteFile(files.Key, key, 0o600))
 	assert.Equal(t, nil, os.Chmod(files.Key, 0o644))
 	t.Setenv("KUBERNETES_SERVICE_HOST", "10.96.0.1")
 	status, out := exit(t, "-check", "-l", "127.0.0.1:0", "-w", "false",
@@ -91,6 +95,8 @@ func TestOpenKey(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	assert.NotEqual(t, nil, secrets.CheckKeyFile(files.Key))
 	assert.Equal(t, nil, secrets.CheckKeyFile("/run/secrets/node.key"))
+	assert.Equal(t, nil, os.Chmod(filepath.Dir(files.Key), 0o750))
+	assert.Equal(t, nil, secrets.CheckKeyFile(files.Key))
 }
 
 // TestCertificateOfOtherMachine checks a node that listens at all addresses. -a has the one at

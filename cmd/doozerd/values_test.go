@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestWrongValuesShowTheRightForm has spellings that people try.
@@ -42,7 +44,7 @@ func TestWrongValuesShowTheRightForm(t *testing.T) {
 // service, and -w and -advertise have their defaults. All others would turn something off without a
 // message.
 func TestEmptyValues(t *testing.T) {
-	t.Setenv("DOOZER_BOOT_URI", "")
+	testenv.Unsetenv(t, "DOOZER_BOOT_URI")
 	new(options).flagSet().VisitAll(func(f *flag.Flag) {
 		for _, value := range []string{"", " "} {
 			_, err := parseSettings([]string{"-" + f.Name + "=" + value}, io.Discard)

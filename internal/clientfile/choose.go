@@ -11,6 +11,7 @@ import (
 
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/proto"
 )
 
@@ -29,6 +30,10 @@ const uriVariable = "DOOZER_URI"
 // has the same path: the parent has then set both.
 const inheritedVariable = "DOOZER_INHERITED_FILE"
 
+// inheritedURI has the address that a parent doozer process has chosen. While uriVariable has the same
+// value, it comes from the parent, and yields to a client file that the child names.
+const inheritedURI = "DOOZER_INHERITED_URI"
+
 const defaultAddr = "127.0.0.1:" + proto.DefaultPort
 
 // Given is what a program knows about its cluster before it looks for a client file.
@@ -37,7 +42,9 @@ type Given struct {
 	HasSecret  bool   // the program has a secret from any other source
 	HasCA      bool   // the program has a CA from any other source
 	Getenv     func(string) string
-	Variables  []string // the whole environment, as from os.Environ, in which Choose looks for misspelt names
+	Variables  variables.Environ // the whole environment, in which Choose looks for empty and unknown variables
+
+	SecretInCode bool // the program itself has set its secret, which overrides the variables
 }
 
 // Choose returns the address to dial, and the client file for it, or nil. A file never applies to an
@@ -47,6 +54,22 @@ type Given struct {
 // doc/clients.md#which-cluster states the rule. The clients for Python and TypeScript follow it too, and
 // client/testdata/environment.json tests all of them.
 func (g Given) Choose() (addr string, f *File, err error) {
+	if err := g.checkEmptyCluster(); err != nil {
+		return "", nil, err
+	}
+	addr, f, err = g.chooseUnchecked()
+	// A mistake in the environment explains the error of a default file, but not that of a named one.
+	if err == nil || g.Path == "" && g.fileInVariable() == "" {
+		err = cmp.Or(g.checkEmptyLogin(addr, f), g.checkUnknown(f), err)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	return addr, f, nil
+}
+
+// chooseUnchecked is Choose without the checks for empty and unknown variables.
+func (g Given) chooseUnchecked() (addr string, f *File, err error) {
 	list, named := g.addresses(), cmp.Or(g.Path, g.fileInVariable())
 	switch {
 	case named != "":
@@ -57,7 +80,7 @@ func (g Given) Choose() (addr string, f *File, err error) {
 		// Ignore an unreadable default file: with an explicit address, the command may need no file.
 		f, _ = g.readDefault()
 	}
-	if err = cmp.Or(g.checkSpelling(f), err); err != nil {
+	if err != nil {
 		return "", nil, err
 	}
 
@@ -67,6 +90,8 @@ func (g Given) Choose() (addr string, f *File, err error) {
 	case addr != "" && f.listsAll(addr):
 		return addr, f, nil
 	case list == "", g.Addr == "" && f.listsAny(list): // a refresh of the file may have removed a node
+		return f.Addr(), f, nil
+	case g.Addr == "" && named != "" && !g.hasOwnURI():
 		return f.Addr(), f, nil
 	case g.Addr != "" && g.Path != "":
 		return "", nil, errOtherAddress(named, f, "-a")
@@ -87,14 +112,14 @@ func (g Given) ChooseWithoutFile() (string, error) {
 	return cmp.Or(addr, g.Addr, defaultAddr), nil
 }
 
-// ConflictError says that a client file and an address name different clusters.
-type ConflictError string
+// EnvironmentError says that the flags and variables do not clearly name one cluster and one login.
+type EnvironmentError string
 
 // Error implements error.
-func (e ConflictError) Error() string { return string(e) }
+func (e EnvironmentError) Error() string { return string(e) }
 
 func errOtherAddress(path string, f *File, source string) error {
-	return ConflictError(fmt.Sprintf("the client file %s is only for %s, and %s has another address: "+
+	return EnvironmentError(fmt.Sprintf("the client file %s is only for %s, and %s has another address: "+
 		"leave one of them out", path, f.Addr(), source))
 }
 
@@ -131,12 +156,19 @@ func (g Given) fileInVariable() string {
 	return ""
 }
 
+// hasOwnURI reports whether uriVariable has a value that does not come from a parent doozer process.
+func (g Given) hasOwnURI() bool {
+	uri := g.value(uriVariable)
+	return uri != "" && uri != g.value(inheritedURI)
+}
+
 // Environ returns the changes of the environment with which a child process reaches the same cluster with
-// the same secret, unless it sets its own. f is the result of Choose.
+// the same secret, unless it sets its own. f is the result of Choose. An empty value stands for the
+// removal of the variable: see variables.Environ.With.
 //
 // A default file is not passed on in Variable. So the child of a command without flags finds the
 // variables that a person has set, and chooses as it would alone.
-func (g Given) Environ(f *File) (changes []string) {
+func (g Given) Environ(f *File) []string {
 	var uri, file, inherited string
 	switch {
 	case f == nil:
@@ -149,12 +181,16 @@ func (g Given) Environ(f *File) (changes []string) {
 	default:
 		inherited = f.Path
 	}
-	for _, set := range [][2]string{{uriVariable, uri}, {Variable, file}, {inheritedVariable, inherited}} {
-		if g.Getenv(set[0]) != set[1] {
-			changes = append(changes, set[0]+"="+set[1])
-		}
+	if f != nil && !f.listsAny(uri) {
+		uri = "" // it is the address of a parent, and the file has won
 	}
-	return changes
+	chosen := uri
+	if chosen == "" {
+		chosen = f.Addr()
+	}
+	return []string{
+		uriVariable + "=" + uri, inheritedURI + "=" + chosen, Variable + "=" + file, inheritedVariable + "=" + inherited,
+	}
 }
 
 // addressesWithURLs is like addresses. But if a flag picks nodes from the list in the environment, the

@@ -63,7 +63,7 @@ func TestClientsInstallAsPrinted(t *testing.T) {
 	repository := commitAllFiles(t)
 	isolateModules(t)
 	t.Setenv("DOOZER_URI", cluster.Addrs()[0])
-	t.Setenv("DOOZER_CLIENT_FILE", "")
+	testenv.Unsetenv(t, "DOOZER_CLIENT_FILE")
 	for name, value := range map[string]string{ // the tools ask the network only for dependencies
 		"GOSUMDB": "off", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1",
 		"npm_config_audit": "false", "npm_config_update_notifier": "false", "npm_config_prefer_offline": "true",

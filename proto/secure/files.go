@@ -193,7 +193,8 @@ func (f *Files) Flags(fs interface {
 	fs.StringVar(&f.Key, "tlskey", "", "the key `file` of -tlscert (default: DOOZER_TLSKEY)")
 }
 
-// Environ returns the environment from which FromEnv gets these files, for a child process.
+// Environ returns the variables from which FromEnv gets these files, for a child process. The caller has to
+// unset those without a value.
 func (f Files) Environ() []string {
 	return []string{"DOOZER_TLSCA=" + f.CA, "DOOZER_TLSCERT=" + f.Cert, "DOOZER_TLSKEY=" + f.Key}
 }

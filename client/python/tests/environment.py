@@ -48,7 +48,8 @@ def fails(says: str, **variables: str) -> None:
         raise AssertionError(f"{variables} gives no error")
 
 
-with tempfile.TemporaryDirectory() as home:
+with tempfile.TemporaryDirectory(dir="/tmp") as home:  # TMPDIR may be private
+    Path(home).chmod(0o755)
     fails("there is no client file")  # programs catch this error, and then connect in another way
 
     reaches(OPEN, DOOZER_URI=OPEN)
@@ -68,6 +69,8 @@ with tempfile.TemporaryDirectory() as home:
     reaches(OPEN, DOOZER_CLIENT_FILE=save("plain", plain, 0o644), DOOZER_URI=OPEN, DOOZER_USER=SECRET)
     reaches(OPEN, DOOZER_CLIENT_FILE=save("plain", plain + "secret =\n"))
     fails("open to all users", DOOZER_CLIENT_FILE=save("plain", f"{plain}secret = {SECRET}\n", 0o644))
+    Path(home).chmod(0o700)
+    reaches(SECURE, **secure, DOOZER_USER_FILE=save("public", SECRET, 0o644))
     fails("No such file", DOOZER_CLIENT_FILE=home + "/missing", DOOZER_URI=OPEN)
 
     save(".doozer-client", f"urls = {SECURE}\nsecret = {SECRET}\n{Path(CA).read_text(encoding='utf-8')}")

@@ -28,6 +28,7 @@ export interface Files {
   promises: { readFile(path: string): Promise<Uint8Array>; lstat(path: string): Promise<unknown> };
   existsSync(path: string): boolean;
   readFileSync(path: string): Uint8Array;
+  realpathSync(path: string): string;
   statSync(path: string): { mode: number; isFile(): boolean };
 }
 
@@ -114,9 +115,15 @@ export class ClientFile implements Source {
   }
 }
 
+/** Reports whether a directory above a file is closed to other users. Only the path without symbolic links counts. */
+function isInPrivateDirectory(files: Files, path: string): boolean {
+  const names = files.realpathSync(path).split("/").slice(0, -1);
+  return names.some((_, last) => (files.statSync(`${names.slice(0, last + 1).join("/")}/`).mode & 0o001) === 0);
+}
+
 /** Throws if all users of the machine have access to a file with a secret. `what` describes the file at the start of the message. */
 export function checkPrivate(files: Files, path: string, what: string): void {
-  if ((files.statSync(path).mode & 0o007) === 0) return;
+  if ((files.statSync(path).mode & 0o007) === 0 || isInPrivateDirectory(files, path)) return;
   throw new Error(`${what} ${path} is open to all users of this machine: type chmod o= ${path}, or for a Secret of Kubernetes set its defaultMode to 0440`);
 }
 

@@ -9,10 +9,12 @@ import { decode } from "./values.js";
 const secretVariables = ["DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"];
 const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_TLSKEY" } as const;
 
-// These expressions match the names that people type for the two variables that choose a cluster. They apply to a name in upper case, with
-// only its letters and digits.
-const likeURI = /^DO+[SZ]+ER(UR[IL]S?|UIR)$/;
-const likeFile = /^DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)$/;
+/** Matches all variables that Doozer's programs read or set. */
+const known =
+  /^DOOZER_((USER|R[WO]SECRET(_OLD)?|METRICS_SECRET)(_FILE)?|(BOOT_|INHERITED_)?URI|(CLIENT_|INHERITED_|LOCK_)?FILE|TLS(CA|CERT|KEY)|EVENT|LOCK_TOKEN|PATH|REV|SESSION)$/;
+
+/** Kubernetes and Docker set a group of variables for each Service or linked container. They begin with its name, and end like this. */
+const linkSuffix = /^_(SERVICE_HOST|NAME|(SERVICE_PORT|PORT|ENV)(_.+)?)$/;
 
 /** A cluster, and the files for TLS that the environment names without a client file. */
 export interface Settings {
@@ -33,6 +35,7 @@ export async function findCluster(given: string | undefined): Promise<Settings> 
   if (urls.length === 0) {
     throw new Error("DOOZER_URI has no URL, and this library uses HTTP: add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE");
   }
+  refuseEmpty(process, tlsVariables.ca);
   const options: Settings["options"] = {};
   for (const option of ["ca", "cert", "key"] as const) {
     if (variable(process, tlsVariables[option])) options[option] = await readFileIn(files, process, tlsVariables[option]);
@@ -50,11 +53,17 @@ async function chooseFile(files: Files, process: Process): Promise<ClientFile | 
   const inherited = variable(process, "DOOZER_INHERITED_FILE");
   // If a parent doozer process has set both variables, the file is only a default.
   const named = variable(process, "DOOZER_CLIENT_FILE") === inherited ? "" : variable(process, "DOOZER_CLIENT_FILE");
+  const hasOwnURI = addresses.length > 0 && variable(process, "DOOZER_URI") !== variable(process, "DOOZER_INHERITED_URI");
+  if (!named && !hasOwnURI) {
+    refuseEmpty(process, "DOOZER_CLIENT_FILE");
+    // Other parents empty DOOZER_URI in place of removing it.
+    if (!inherited || variable(process, "DOOZER_INHERITED_URI")) refuseEmpty(process, "DOOZER_URI");
+  }
 
   let file: ClientFile | undefined;
   if (named) {
     file = await ClientFile.read(files, process, named);
-    if (addresses.length > 0 && !file.listsAny(addresses)) {
+    if (hasOwnURI && !file.listsAny(addresses)) {
       throw new Error(`the client file ${named} is only for ${file.content.urls.join()}, and DOOZER_URI has another address: leave one of them out`);
     }
   } else if (addresses.length === 0) {
@@ -64,9 +73,10 @@ async function chooseFile(files: Files, process: Process): Promise<ClientFile | 
     file = parents?.listsAny(addresses) ? parents : undefined;
   }
 
-  checkSpelling(process, file, named);
-  const secret = file && !named && (await readSecret(files, process));
-  if (secret) file?.replaceSecret(await followSecret(files, process, secretVariables, secret));
+  if (!file || named) return file;
+  const secret = await readSecret(files, process);
+  if (!variable(process, "DOOZER_CLIENT_FILE") && !(addresses.length > 0 && secret)) refuseUnknown(process);
+  if (secret) file.replaceSecret(await followSecret(files, process, secretVariables, secret));
   return file;
 }
 
@@ -77,14 +87,20 @@ async function readInherited(files: Files, process: Process, path: string): Prom
   return await ClientFile.read(files, process, path);
 }
 
-/** Throws if a misspelt variable may have been meant to choose another cluster. `named` is the file that a person has named. */
-function checkSpelling(process: Process, file: ClientFile | undefined, named: string): void {
-  for (const name of Object.keys(process.env).filter((each) => variable(process, each))) {
-    const [letters, value] = [name.toUpperCase().replace(/[^A-Z0-9]/g, ""), variable(process, name)];
-    const misspelt = (meant: string) => new Error(`there is no variable "${name}": is it ${meant}?`);
-    if (likeURI.test(letters) && !variable(process, "DOOZER_URI") && !file?.listsAny(splitAddresses(value))) throw misspelt("DOOZER_URI");
-    if (likeFile.test(letters) && !named && value !== variable(process, "DOOZER_CLIENT_FILE")) throw misspelt("DOOZER_CLIENT_FILE");
-  }
+/** Throws if a variable is set, but has no value. */
+function refuseEmpty(process: Process, name: string): void {
+  if (process.env[name] !== undefined && !variable(process, name)) throw new Error(`${name} is empty: give it a value, or unset it`);
+}
+
+/** Throws for an unknown variable of Doozer, which may have been meant to replace the default file. */
+function refuseUnknown(process: Process): void {
+  const names = Object.keys(process.env).filter((name) => variable(process, name));
+  const links = names.filter((name) => name.endsWith("_PORT") && /^(tcp|udp|sctp):\/\//.test(variable(process, name))).map((name) => name.replace(/_PORT$/, ""));
+  const isOfLink = (name: string): boolean => links.some((link) => name.startsWith(link) && linkSuffix.test(name.slice(link.length)));
+  const unknown = names.find((name) => /^\ufeff?DOOZER_/i.test(name) && !known.test(name) && !isOfLink(name));
+  if (unknown === undefined) return;
+  const advice = "rename or unset it, or set DOOZER_CLIENT_FILE or DOOZER_URI";
+  throw new Error(`there is no variable "${unknown}", so a default would choose the cluster or the login: ${advice}`);
 }
 
 async function findDefaultFile(files: Files, { env }: Process): Promise<string> {
@@ -109,6 +125,11 @@ async function readFileIn(files: Files, process: Process, name: string): Promise
 /** Returns the secret that the environment variables give, directly or as the path of a file. */
 async function readSecret(files: Files, process: Process): Promise<string | undefined> {
   const name = secretVariables.find((each) => variable(process, each) || variable(process, `${each}_FILE`));
+  for (const earlier of secretVariables) {
+    if (earlier === name) break;
+    refuseEmpty(process, earlier);
+    refuseEmpty(process, `${earlier}_FILE`);
+  }
   if (!name) return undefined;
   if (variable(process, name)) return variable(process, name);
   const secret = await readFileIn(files, process, `${name}_FILE`);

@@ -17,7 +17,7 @@ for (const name of readdirSync(`${folder}/dist/cjs`).filter((file) => file.endsW
 // Node.js itself gets the ES module also from `require`.
 assert.equal(require("doozer-client").Client, modern.Client);
 
-process.env.DOOZER_CLIENT_FILE = "";
+delete process.env.DOOZER_CLIENT_FILE;
 process.env.DOOZER_URI = process.argv[2];
 for (const [own, twin] of [[common, modern], [modern, common]]) {
   const db = await own.Client.fromFile(undefined, { timeout: 60_000 });

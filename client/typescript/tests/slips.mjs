@@ -235,7 +235,7 @@ const quiet = [
 ];
 
 const problems = [];
-process.env.DOOZER_CLIENT_FILE = "";
+delete process.env.DOOZER_CLIENT_FILE;
 process.env.DOOZER_URI = url;
 for (const call of quiet) await call();
 if (warnings.length > 0) problems.push(`right calls warn: ${warnings}`);

@@ -7,12 +7,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/cmd/internal/settings"
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -36,8 +37,7 @@ func (c *ClientFile) AddFlag(fs *flag.FlagSet) {
 }
 
 // Choose reads the client file that applies, sets its CA in tls, and returns the address to dial. addr
-// is the value of -a, or "". A misspelt variable is a usage error, because the tool would fall back to
-// another cluster, another secret, or no TLS. So are a file and an address of different clusters.
+// is the value of -a, or "". A clientfile.EnvironmentError becomes a usage error.
 func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error) {
 	own := cmp.Or(*tls, secure.FromEnv(os.Getenv))
 	c.flagTLS, c.given = *tls, clientfile.Given{
@@ -46,13 +46,7 @@ func (c *ClientFile) Choose(addr string, tls *client.Files) (_ string, err error
 	}
 	addr, c.File, err = c.given.Choose()
 	isNamed := c.Path != "" || os.Getenv(clientfile.Variable) != ""
-	if err == nil && (c.File == nil || !isNamed) { // a named file has the secret and the CA
-		err = settings.CheckSpelling()
-	}
-	if errors.As(err, new(clientfile.MisspeltError)) {
-		return "", cli.Usagef("%v Rename or unset it, or name a client file with -client-file", err)
-	}
-	if errors.As(err, new(clientfile.ConflictError)) {
+	if errors.As(err, new(clientfile.EnvironmentError)) {
 		return "", cli.UsageError(err.Error())
 	}
 
@@ -81,14 +75,21 @@ func (c *ClientFile) Apply(cfg client.Config) client.Config {
 	return cfg
 }
 
-// Environ returns the changes of the environment with which a child process reaches the cluster that
+// Environ returns the environment with which a child process reaches the cluster that
 // Choose has chosen, with the same secret and TLS files.
 func (c *ClientFile) Environ() []string {
-	changes := append(c.given.Environ(c.File), secretFile.Environ()...)
+	environ := variables.Environ(os.Environ())
+	var changes []string
+	for _, name := range variables.Settings() {
+		if environ.IsEmpty(name) { // a flag may have overridden it here, and the child has no such flag
+			changes = append(changes, name+"=")
+		}
+	}
+	changes = slices.Concat(changes, c.given.Environ(c.File), secretFile.Environ())
 	if c.flagTLS != (client.Files{}) {
 		changes = append(changes, c.flagTLS.Environ()...)
 	}
-	return changes
+	return environ.With(changes...)
 }
 
 // Explain adds a hint to an error about permissions or certificates. Unlike the function Explain, it

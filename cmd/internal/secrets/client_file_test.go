@@ -20,6 +20,7 @@ import (
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/peer"
 )
 
@@ -54,6 +55,9 @@ func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
 		{addr: plain + ",db.invalid", applies: true},
 	} {
 		t.Setenv(clientfile.Variable, c.variable)
+		if c.variable == "" {
+			testenv.Unsetenv(t, clientfile.Variable)
+		}
 		file, tls := ClientFile{Path: c.flag}, client.Files{}
 		_, err := file.Choose(c.addr, &tls)
 		assert.Equal(t, nil, err)
@@ -62,20 +66,24 @@ func TestLeftoverFileYieldsToPlainNodeOnLoopback(t *testing.T) {
 	}
 }
 
-// With a misspelt variable, a tool would use the secret of a default file, or send its own without TLS.
-func TestMisspeltCredentialIsUsageError(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "client")
+// With a misspelt variable, a tool would use the secret of a default file.
+func TestUnknownVariableKeepsDefaultLoginAway(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	path := filepath.Join(home, ".doozer-client")
 	f := clientfile.File{Nodes: []string{"db.invalid:8046"}, Secret: "ann:1"}
 	assert.Equal(t, nil, os.WriteFile(path, []byte(f.Text()), 0o600))
-	for _, name := range []string{"DOOZER_USER_PATH", "DOOZER_RO_SECRET", "DOOZER_TLS_CA"} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv(name, "x")
-			_, err := new(ClientFile).Choose("db.invalid", new(client.Files))
-			assert.T(t, errors.As(err, new(cli.UsageError)) && strings.Contains(err.Error(), name), err)
-			_, err = (&ClientFile{Path: path}).Choose("", new(client.Files))
-			assert.Equal(t, nil, err)
-		})
-	}
+	t.Setenv("DOOZER_USER_PATH", "x")
+	_, err := new(ClientFile).Choose("db.invalid", new(client.Files))
+	assert.T(t, errors.As(err, new(cli.UsageError)) && strings.Contains(err.Error(), "DOOZER_USER_PATH"), err)
+
+	_, err = (&ClientFile{Path: path}).Choose("", new(client.Files))
+	assert.Equal(t, nil, err)
+	_, err = new(ClientFile).Choose("other.invalid", new(client.Files))
+	assert.Equal(t, nil, err)
+	t.Setenv("DOOZER_USER", "bob:2")
+	_, err = new(ClientFile).Choose("db.invalid", new(client.Files))
+	assert.Equal(t, nil, err)
 }
 
 // The CA of a default file must not follow a command to the cluster that the command names.
@@ -93,9 +101,11 @@ func TestCommandInheritsOnlyTLSFlags(t *testing.T) {
 
 	var file ClientFile
 	_, err := file.Choose("", new(client.Files))
-	assert.Equal(t, []any{[]string{"DOOZER_INHERITED_FILE=" + path}, nil}, []any{file.Environ(), err})
+	want := append(os.Environ(), "DOOZER_INHERITED_URI=db.invalid:8046", "DOOZER_INHERITED_FILE="+path)
+	assert.Equal(t, []any{want, nil}, []any{file.Environ(), err})
 	_, err = file.Choose("other.invalid", &client.Files{CA: "ca.pem"})
-	assert.T(t, err == nil && slices.Contains(file.Environ(), "DOOZER_TLSCA=ca.pem"), err, file.Environ())
+	assert.T(t, err == nil && slices.Contains(file.Environ(), "DOOZER_TLSCA=ca.pem"), err)
+	assert.T(t, !slices.Contains(file.Environ(), "DOOZER_TLSCERT="))
 }
 
 func TestCopiesPreferOpenReads(t *testing.T) {

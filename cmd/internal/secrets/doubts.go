@@ -14,14 +14,20 @@ import (
 
 // The checks in this file find secrets that differ from what their author meant.
 
+// These are parts of the expression unexpanded.
+const (
+	oneCase   = `([A-Z_][A-Z0-9_]*|[a-z_][a-z0-9_]*)`            // a name in upper or in lower case
+	reference = `(` + oneCase + `([-./]` + oneCase + `)*|.* .*)` // such names, or a text with a blank
+)
+
 var (
 	// unitSetting matches the directives by which a systemd unit loads secrets from other files.
 	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
 
-	// unexpanded matches a secret that was meant to be replaced: a command, a variable, or a
-	// placeholder of the manual or a template. A random secret with some of these characters passes.
-	unexpanded = regexp.MustCompile(`\$\([\w /.-]+\)|\$\{\w+\}|\{\{.*\}\}|` +
-		"^(\\$[({].*[)}]|\\$[A-Z_a-z]+|`.*`|<.*>)$")
+	// unexpanded matches a secret that is one whole reference of a shell, a template or the manual, and
+	// so was meant to be replaced. A generator gives no blanks, and mixes the cases with its punctuation.
+	unexpanded = regexp.MustCompile(`^(\$` + oneCase + `|\$\{` + oneCase + `(:?[-?=].*)?\}|\$\(` + reference + `\)|` +
+		"`" + reference + "`|<" + reference + `>|\$?\{\{(` + reference + `|(\.\w+)+)\}\})$`)
 
 	// joinedSecret matches a secret to which another one was appended without a line feed.
 	joinedSecret = regexp.MustCompile(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)
@@ -40,7 +46,7 @@ func checkMeant(variable, secret string) error {
 		return fmt.Errorf("%s contains the line of %s, which is therefore not set: a line break is missing. %s",
 			variable, later[1], replace)
 	case unexpanded.MatchString(secret):
-		return fmt.Errorf("%s looks like a command, a variable or a placeholder. Nothing expands it, so others "+
+		return fmt.Errorf("%s is a command, a variable or a placeholder. Nothing expands it, so others "+
 			"could guess the secret. %s", variable, replace)
 	}
 	return nil

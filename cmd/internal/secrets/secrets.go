@@ -23,15 +23,9 @@ import (
 // the process check TLS keys with CheckKeyFile.
 func FromFiles() error { return prepare(false) }
 
-// ForNode loads a node's secrets into the environment, as FromFiles does for a tool. A misspelt name of a
-// secret or of a TLS setting is an error, because the node would be open to all. So is a secret that
-// others can guess: see checkMeant.
-func ForNode() error {
-	if err := settings.CheckSpelling(); err != nil {
-		return err
-	}
-	return prepare(true)
-}
+// ForNode loads a node's secrets into the environment, as FromFiles does for a tool. A secret that
+// others can guess is an error: see checkMeant.
+func ForNode() error { return prepare(true) }
 
 // secretFile is the file that the presented secret came from, or nil. The environment has only the secret that
 // the file had when the program started.

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 func TestFromFiles(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "secret")
+	path := filepath.Join(testenv.PublicDir(t), "secret")
 	t.Setenv("DOOZER_RWSECRET", "")
 	t.Setenv("DOOZER_ROSECRET", "known")
 	t.Setenv("DOOZER_RWSECRET_FILE", path)

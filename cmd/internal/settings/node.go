@@ -24,7 +24,7 @@ const (
 	Listens                        // the node listens at this address
 	FindsNode                      // command-line tools need the setting to reach the running node
 	TiesMachine                    // a machine that has this setting is taken to belong to a cluster
-	Required                       // every cluster file has the setting
+	Required                       // names the cluster, so every cluster file has it, and an empty variable is an error
 	EmptyIsUnset                   // a line without a value, as a template leaves it, is ignored
 	Protects                       // guards data or access, so even an empty variable is an error
 	EmptyIsValue                   // the empty value has a meaning

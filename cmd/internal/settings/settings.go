@@ -18,6 +18,7 @@ import (
 
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/internal/text/textfile"
+	"github.com/ha/doozer/internal/text/variables"
 )
 
 // Setting is a value that was not given on the command line.
@@ -100,12 +101,12 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 		value := textfile.Value(text)
 		name, ours := strings.CutPrefix(variable, p.Prefix)
 		switch {
-		case !ours || value == "" || isOfKubernetes(variable, value):
+		case !ours || value == "" || variables.Environ(p.Environ).IsOfLink(variable):
 		case flags[name] != "":
 			s := Setting{flags[name], value, variable}
 			found, err = append(found, s), cmp.Or(err, checkComment(s, text))
-		case meantVariable(variable) != "":
-			return nil, fmt.Errorf("%s: there is no such setting: is it %s?", variable, meantVariable(variable))
+		case slices.Contains(variables.Settings(), "DOOZER_"+name):
+			return nil, fmt.Errorf("%s: there is no such setting: is it DOOZER_%s?", variable, name)
 		default:
 			return nil, fmt.Errorf("%s: there is no such setting%s", variable, suggestName(p.Prefix, name, flags))
 		}
@@ -142,15 +143,15 @@ func (p Places) ReadSome(fs *flag.FlagSet, path string) (found []Setting, err er
 	return append(found, p.dropShadowed(inEnviron)...), err // the variables come last, so they override the file
 }
 
-// CheckEmptyVariables returns an error if the variable of a setting with the trait Protects is empty,
-// and nothing else gives that setting a value. given has the flags that were set.
+// CheckEmptyVariables returns an error if the variable of a setting with the trait Protects or
+// Required is empty, and nothing else gives that setting a value. given has the flags that were set.
 func (p Places) CheckEmptyVariables(given map[string]bool) error {
 	for _, pair := range p.Environ {
 		variable, text, _ := strings.Cut(pair, "=")
 		name, ours := strings.CutPrefix(variable, p.Prefix)
 		row := NodeRow(strings.ToLower(strings.ReplaceAll(name, "_", "-")))
-		if ours && row.Has(Protects) && textfile.Value(text) == "" && !given[row.Name] {
-			return fmt.Errorf("%s: -%s: %w", variable, row.Name, ErrEmpty)
+		if ours && row.Has(Protects|Required) && textfile.Value(text) == "" && !given[row.Name] {
+			return fmt.Errorf("%s is empty: give it a value, or unset it", variable)
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ package secretenv
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -110,18 +112,38 @@ func meantBy(variable, line string) (string, error) {
 	return text, nil
 }
 
-// CheckPrivate returns an error if every user of the machine can use a secret file. On Windows the
-// mode of a file does not show that.
+// CheckPrivate returns an error if every user of the machine can use a secret file: its mode allows
+// that, and so do those of all directories above it. On Windows the modes do not show that.
 func CheckPrivate(path string) error {
 	info, err := textfile.Stat(path)
 	if err != nil {
 		return err
 	}
-	if mode := info.Mode().Perm(); mode&0o007 != 0 && runtime.GOOS != "windows" {
+	if mode := info.Mode().Perm(); mode&0o007 != 0 && runtime.GOOS != "windows" && !isInPrivateDirectory(path) {
 		return fmt.Errorf("%s is open to all users of this machine (mode %04o): type chmod o= %s, or for a secret of Kubernetes set its defaultMode to 0440",
 			path, mode, path)
 	}
 	return nil
+}
+
+// isInPrivateDirectory reports whether a directory above a file is closed to other users. Only the path
+// without symbolic links counts, since a user who knows it needs no link.
+func isInPrivateDirectory(path string) bool {
+	if !filepath.IsAbs(path) {
+		dir, err := os.Getwd()
+		if err != nil {
+			return false
+		}
+		path = dir + "/" + path // filepath.Join would resolve ".." before the links
+	}
+	path, err := filepath.EvalSymlinks(path)
+	for err == nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		if info, err := os.Stat(path); err == nil && info.Mode()&0o001 == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // presentedVariables returns the variables of a client's secret. The first one that is set counts.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
 // TestSecretsAsPeopleSaveThem has the same secret as editors, shells and container tools leave it.
@@ -49,11 +51,15 @@ func TestNoSecrets(t *testing.T) {
 		assert.T(t, !strings.Contains(err.Error(), "GEHEIM"))
 	}
 
+	path = filepath.Join(testenv.PublicDir(t), "secret")
+	assert.Equal(t, nil, os.WriteFile(path, []byte("ann:secret"), 0o600))
 	assert.Equal(t, nil, os.Chmod(path, 0o644))
 	_, err := Find(func(string) string { return path }, "DOOZER_USER")
 	assert.Equal(t, nil, err) // the variable itself is set
 	_, err = Find(func(name string) string { return strings.Repeat(path, strings.Count(name, "_FILE")) }, "DOOZER_USER")
 	assert.T(t, err != nil && strings.Contains(err.Error(), "mode 0644"), err)
+	assert.Equal(t, nil, os.Chmod(filepath.Dir(path), 0o700))
+	assert.Equal(t, nil, CheckPrivate(path))
 }
 
 // TestPresented checks which secret a client uses, and that it reads only the files that it needs.

@@ -7,6 +7,7 @@ import os
 import re
 import ssl
 from collections.abc import Callable
+from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from ._secret import SecretBytes, SecretText
@@ -113,8 +114,11 @@ def _may_have_secret(text: bytes) -> bool:
 
 
 def check_private(what: str, path: str, mode: int) -> None:
-    """Raise PermissionError if all users of the machine have access to a file with a secret. On Windows the mode does not show that."""
-    if mode & 0o007 and os.name != "nt":
+    """Raise PermissionError if all users of the machine have access to a file with a secret, and to all directories above it.
+
+    On Windows the modes do not show that.
+    """
+    if mode & 0o007 and os.name != "nt" and all(folder.stat().st_mode & 0o001 for folder in Path(path).resolve().parents):
         advice = f"type chmod o= {path}, or for a Secret of Kubernetes set its defaultMode to 0440"
         raise PermissionError(f"{what} {path} is open to all users of this machine: {advice}")
 

@@ -16,10 +16,14 @@ from ._sources import TlsFiles, Variables, follow_secret, path_in, read_secret_f
 # The variables that can hold the secret; the first one that is set is used.
 SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
 
-# These expressions match the names that people type for the two variables that choose a cluster. They apply to a name in upper case, with
-# only its letters and digits.
-_LIKE_URI = re.compile("DO+[SZ]+ER(UR[IL]S?|UIR)")
-_LIKE_FILE = re.compile("DO+[SZ]+ERCL[EI]+NTS?(F[EIL]+S?|(FILE)?PATH)")
+# Matches all variables that Doozer's programs read or set.
+_KNOWN = re.compile(
+    "DOOZER_((USER|R[WO]SECRET(_OLD)?|METRICS_SECRET)(_FILE)?|(BOOT_|INHERITED_)?URI|(CLIENT_|INHERITED_|LOCK_)?FILE|TLS(CA|CERT|KEY)"
+    "|EVENT|LOCK_TOKEN|PATH|REV|SESSION)"
+)
+
+# Kubernetes and Docker set a group of variables for each Service or linked container. They begin with its name, and end like this.
+_LINK_SUFFIX = re.compile("_(SERVICE_HOST|NAME|(SERVICE_PORT|PORT|ENV)(_.+)?)")
 
 
 def find_cluster(path: str | os.PathLike[str] | None) -> Source:
@@ -32,6 +36,7 @@ def find_cluster(path: str | os.PathLike[str] | None) -> Source:
     if not urls:
         advice = "add the web address of a node, as in 127.0.0.1:8046,http://127.0.0.1:8080, or set DOOZER_CLIENT_FILE"
         raise ValueError(f"DOOZER_URI has no URL, and this library uses HTTP: {advice}")
+    _refuse_empty("DOOZER_TLSCA")
     if _variable("DOOZER_TLSCA") and not all(url.lower().startswith("https://") for url in urls):
         raise ValueError("DOOZER_TLSCA is set, so the URLs in DOOZER_URI have to begin with https://")
     secret = _read_secret()
@@ -51,11 +56,16 @@ def _choose_file() -> ClientFile | None:
     addresses, named, inherited = _addresses_in("DOOZER_URI"), _variable("DOOZER_CLIENT_FILE"), _variable("DOOZER_INHERITED_FILE")
     if named == inherited:  # A parent doozer process has set both, so the file is only a default.
         named = ""
+    has_own_uri = bool(addresses) and _variable("DOOZER_URI") != _variable("DOOZER_INHERITED_URI")
+    if not named and not has_own_uri:
+        _refuse_empty("DOOZER_CLIENT_FILE")
+        if not inherited or _variable("DOOZER_INHERITED_URI"):  # Other parents empty DOOZER_URI in place of removing it.
+            _refuse_empty("DOOZER_URI")
 
     file = None
     if named:
         file = ClientFile(named)
-        if addresses and not file.content.lists_any(addresses):
+        if has_own_uri and not file.content.lists_any(addresses):
             raise ValueError(f"the client file {named} is only for {','.join(file.content.urls)}, and DOOZER_URI has another address: leave one of them out")
     elif not addresses:
         file = _read_inherited(inherited) if inherited else ClientFile(_find_default_file())
@@ -64,9 +74,12 @@ def _choose_file() -> ClientFile | None:
             parents = _read_inherited(inherited)
             file = parents if parents.content.lists_any(addresses) else None
 
-    _check_spelling(file, named)
-    if file is not None and not named and (secret := _read_secret()):
-        file.replace_secret(follow_secret(SECRET_VARIABLES, secret))
+    if file is not None and not named:
+        secret = _read_secret()
+        if not _variable("DOOZER_CLIENT_FILE") and not (addresses and secret):
+            _refuse_unknown()
+        if secret:
+            file.replace_secret(follow_secret(SECRET_VARIABLES, secret))
     return file
 
 
@@ -76,17 +89,22 @@ def _read_inherited(path: str) -> ClientFile:
     return ClientFile(path)
 
 
-def _check_spelling(file: ClientFile | None, named: str) -> None:
-    """Raise ValueError if a misspelt variable may have been meant to choose another cluster. named is the file that a person has named."""
-    for name in filter(_variable, list(os.environ)):
-        letters = re.sub("[^A-Z0-9]", "", name.upper())
-        if _LIKE_URI.fullmatch(letters) and not _variable("DOOZER_URI") and not (file and file.content.lists_any(_addresses_in(name))):
-            meant = "DOOZER_URI"
-        elif _LIKE_FILE.fullmatch(letters) and not named and _variable(name) != _variable("DOOZER_CLIENT_FILE"):
-            meant = "DOOZER_CLIENT_FILE"
-        else:
-            continue
-        raise ValueError(f'there is no variable "{name}": is it {meant}?')
+def _refuse_empty(*names: str) -> None:
+    """Raise ValueError if one of some variables is set, but has no value."""
+    for name in names:
+        if name in os.environ and not _variable(name):
+            raise ValueError(f"{name} is empty: give it a value, or unset it")
+
+
+def _refuse_unknown() -> None:
+    """Raise ValueError for an unknown variable of Doozer, which may have been meant to replace the default file."""
+    names = [name for name in list(os.environ) if _variable(name)]
+    links = [name.removesuffix("_PORT") for name in names if name.endswith("_PORT") and re.match("(tcp|udp|sctp)://", _variable(name))]
+    for name in names:
+        is_of_link = any(name.startswith(link) and _LINK_SUFFIX.fullmatch(name, len(link)) for link in links)
+        if name.lstrip("\ufeff").upper().startswith("DOOZER_") and not _KNOWN.fullmatch(name) and not is_of_link:
+            advice = "rename or unset it, or set DOOZER_CLIENT_FILE or DOOZER_URI"
+            raise ValueError(f'there is no variable "{name}", so a default would choose the cluster or the login: {advice}')
 
 
 def _find_default_file() -> str:
@@ -103,6 +121,7 @@ def _read_secret() -> str | None:
             return secret
         if _variable(name + "_FILE"):
             return read_secret_file(name + "_FILE", _file_in(name + "_FILE"))
+        _refuse_empty(name, name + "_FILE")
     return None
 
 

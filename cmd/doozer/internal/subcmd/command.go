@@ -3,7 +3,6 @@ package subcmd
 import (
 	"context"
 	"io"
-	"os"
 	"os/exec"
 	"slices"
 )
@@ -12,7 +11,7 @@ import (
 // cluster, and env.
 func (inv *Invocation) NewCommand(ctx context.Context, argv, env []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = slices.Concat(os.Environ(), inv.File.Environ(), env)
+	cmd.Env = slices.Concat(inv.File.Environ(), env)
 	return cmd
 }
 

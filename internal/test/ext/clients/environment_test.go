@@ -17,14 +17,16 @@ import (
 	"github.com/ha/doozer/internal/clientfile"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/test/ext/webtest"
+	"github.com/ha/doozer/internal/test/kit/platform"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/text/variables"
 )
 
 // environmentCase is a case of client/testdata/environment.json, which explains the fields.
 type environmentCase struct {
 	About, Parent, Env, User, Error, Gateway string
-	Released                                 bool
+	Released, Platforms                      bool
 }
 
 // twoClusters are the clusters, users and client files of client/testdata/environment.json.
@@ -57,6 +59,7 @@ func startTwoClusters(t *testing.T) *twoClusters {
 			assert.Equal(t, nil, os.WriteFile(filepath.Join(c.dir, user+".client"), []byte(f.Text()), 0o600))
 		}
 	}
+	c.values["home"] = c.dir
 	assert.Equal(t, nil, os.Link(filepath.Join(c.dir, "ann.client"), filepath.Join(c.dir, ".doozer-client")))
 	return c
 }
@@ -120,16 +123,33 @@ func (c *twoClusters) checkGateway(t *testing.T, of environmentCase, program str
 	assert.Equal(t, of.Error+of.Gateway == "", strings.Contains(p.Stderr.String(), "doozer-etcd serves"), of.About)
 }
 
+// readCases returns the cases of the table, with those for each platform. One more case has all the
+// variables that doozer sets, since each library has its own list of them.
+func readCases(t *testing.T) []environmentCase {
+	var table struct{ Cases []environmentCase }
+	assert.Equal(t, nil, json.Unmarshal([]byte(webtest.ReadFile(t, ruleTable(t, "environment"))), &table))
+	cases := table.Cases
+	for _, of := range table.Cases {
+		for _, p := range platform.All() {
+			if in := of; of.Platforms {
+				in.About, in.Env = p.Name+": "+of.About, strings.Join(p.Variables, " ")+" "+of.Env
+				cases = append(cases, in)
+			}
+		}
+	}
+	set := strings.Join(variables.ForCommands(), "=ann.client ") + "=ann.client"
+	return append(cases, environmentCase{About: "The variables for commands are known.", Env: set, User: "ann", Gateway: "-a"})
+}
+
 // All programs and libraries choose the same cluster and user, alone and as a command of doozer.
 func TestOneRuleChoosesCluster(t *testing.T) {
 	testenv.SkipIfShort(t)
 	t.Parallel()
-	var table struct{ Cases []environmentCase }
-	assert.Equal(t, nil, json.Unmarshal([]byte(webtest.ReadFile(t, ruleTable(t, "environment"))), &table))
+	cases := readCases(t)
 	c, python := startTwoClusters(t), absolute(t, pythonTests+"chosen_cluster.py")
 	checkAll := func(t *testing.T, program ...string) {
 		t.Helper()
-		for _, of := range table.Cases {
+		for _, of := range cases {
 			c.checkWriter(t, of, program...)
 		}
 	}
@@ -144,7 +164,7 @@ func TestOneRuleChoosesCluster(t *testing.T) {
 	})
 	t.Run("doozer-etcd", func(t *testing.T) {
 		program := buildProgram(t, webtest.Repository+"/cmd/doozer-etcd", ".") + "/doozer-etcd"
-		for _, of := range table.Cases {
+		for _, of := range cases {
 			c.checkGateway(t, of, program)
 		}
 	})
@@ -163,7 +183,7 @@ func TestOneRuleChoosesCluster(t *testing.T) {
 		testenv.NeedsRelease(t, testenv.LatestRelease)
 		source, err := testenv.ReleaseSource(testenv.LatestRelease)
 		assert.Equal(t, nil, err)
-		for _, of := range table.Cases {
+		for _, of := range cases {
 			if of.Released {
 				c.checkWriter(t, of, "PYTHONPATH="+source+"/client/python/src", "python3", python, "PATH")
 			}

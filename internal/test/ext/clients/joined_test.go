@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/stalls"
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -92,7 +93,7 @@ func (j *joinedCluster) joinAll() { assert.Equal(j.t, nil, j.Join(j.t.Context())
 
 func (j *joinedCluster) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Env = j.dir, append(os.Environ(), "HOME="+j.dir, "DOOZER_URI=", "DOOZER_CLIENT_FILE=")
+	cmd.Dir, cmd.Env = j.dir, variables.Environ(os.Environ()).With("HOME="+j.dir, "DOOZER_URI=", "DOOZER_CLIENT_FILE=")
 	return cmd
 }
 
@@ -212,8 +213,9 @@ func (j *joinedCluster) tryEditedFiles() {
 		j.expectWrite(language, "edited", ".*line breaks.*")
 	}
 	j.ask("cat .doozer-client | doozer -client-file /dev/stdin put /web/shell 2")
-	j.shell("cp .doozer-client edited; chmod 644 edited")
-	j.expectWrites("edited", ".*open to all users.*chmod o=.*defaultMode.*")
+	public := testenv.PublicDir(j.t) + "/client"
+	j.shell("cp .doozer-client " + public + "; chmod 644 " + public + "; ln -sf " + public + " shown")
+	j.expectWrites("shown", ".*open to all users.*chmod o=.*defaultMode.*")
 }
 
 func (j *joinedCluster) replaceCA() {

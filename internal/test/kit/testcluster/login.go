@@ -38,9 +38,9 @@ func (l Login) Dial(ctx context.Context) (*client.Client, error) {
 // Env returns the variables with which a program uses the login.
 func (l Login) Env() []string {
 	if l.File == "" {
-		return []string{"DOOZER_CLIENT_FILE=", "DOOZER_URI=" + l.Addr}
+		return []string{"DOOZER_URI=" + l.Addr}
 	}
-	return []string{"DOOZER_CLIENT_FILE=" + l.File, "DOOZER_URI="}
+	return []string{"DOOZER_CLIENT_FILE=" + l.File}
 }
 
 // saveLogin writes the client file for a secret, unless that is empty.

@@ -79,7 +79,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 			switch verb := advisedVerb(h.advice); {
 			case verb == "deldir", verb == "undo":
 				path, script = top, "%s -f" // there is no terminal
-			case verb == "put":
+			case strings.HasSuffix(h.advice, " -"), verb == "set":
 				script = "echo v | %s"
 			case verb == "watch":
 				script = "%s -r " + fmt.Sprint(rev) + " -exec sh -c 'exit 42' || test $? = 42"

@@ -120,6 +120,8 @@ func TestUnusableSecretsFile(t *testing.T) {
 		assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte(text), 0o600))
 		assert.NotEqual(t, nil, opt.readSecrets(), text)
 	}
+	assert.Equal(t, nil, os.WriteFile(opt.secretsFile, []byte("DOOZER_RWSECRET=a\n"), 0o600))
+	assert.Equal(t, nil, opt.readSecrets())
 }
 
 // A node is open only on purpose, and not by a variable that was not expanded.

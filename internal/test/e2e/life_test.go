@@ -53,7 +53,7 @@ func TestLifeOfACluster(t *testing.T) {
 func (l *life) try(script string) (string, error) {
 	cmd := exec.CommandContext(l.t.Context(), "sh", "-ec", "umask 077\n"+script)
 	cmd.Dir = l.dir
-	cmd.Env = append(os.Environ(), "DOOZER_URI=", fmt.Sprintf("DOOZER_CLIENT_FILE=n%d/client", l.present[0]))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("DOOZER_CLIENT_FILE=n%d/client", l.present[0]))
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -160,7 +160,7 @@ func (l *life) setUpByHand() {
 		}
 	}
 	l.start(l.present...)
-	l.run("set -a; . ./secrets; DOOZER_CLIENT_FILE= doozer -a %s -tlsca ca.pem user add app write '/app/**' -save app.client", peers)
+	l.run("set -a; . ./secrets; unset DOOZER_CLIENT_FILE; doozer -a %s -tlsca ca.pem user add app write '/app/**' -save app.client", peers)
 }
 
 func (l *life) startWriter() {

@@ -18,8 +18,8 @@ type Platform struct {
 func All() []Platform {
 	return []Platform{
 		{"container", slices.Concat(containerLink("DOOZER"), containerLink("DOOZERD"), strings.Fields(container))},
-		{"pod", slices.Concat(service("KUBERNETES", 443), service("DOOZER", 8046), service("DOOZER_READY", 8046),
-			service("DOOZER_ETCD", 2379), service("DOOZERD", 8046), strings.Fields(pod))},
+		{"pod", slices.Concat(service("kubernetes", 443), service("doozer", 8046), service("doozer-ready", 8046),
+			service("doozer-etcd", 2379), service("doozerd", 8046), strings.Fields(pod))},
 		{"ci", strings.Fields(ciJob)},
 	}
 }
@@ -56,6 +56,7 @@ func ports(name string, port int) []string {
 
 // service returns the variables that Kubernetes sets for a Service.
 func service(name string, port int) []string {
+	name = strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 	return append(ports(name, port), name+"_SERVICE_HOST="+host, fmt.Sprint(name, "_SERVICE_PORT=", port),
 		fmt.Sprint(name, "_SERVICE_PORT_CLIENT=", port))
 }

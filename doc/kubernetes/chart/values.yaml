@@ -49,6 +49,7 @@ secrets:
 tls:
   # Without this value, a new cluster has TLS, and an existing one keeps what it has. A change needs downtime.
   # Argo CD and "helm template" cannot see the cluster, so they need this value or existingSecret.
+  # So does an installation that finds the claims of an earlier one, but not its TLS Secret.
   # enabled: true
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Without it, the chart creates one that is valid for 10 years.
   existingSecret: ""

@@ -77,7 +77,7 @@ func TestWithAPIServer(t *testing.T) {
 // trackChart makes go's test cache run the test again after a change of a file that only the tools
 // read.
 func trackChart(t *testing.T) {
-	for _, pattern := range []string{"*.yaml", "chart/*", "chart/templates/*", testdata + "*"} {
+	for _, pattern := range []string{"*.yaml", "*tls/*", "chart/*", "chart/templates/*", testdata + "*"} {
 		paths, err := filepath.Glob(manifests + pattern)
 		assert.Equal(t, nil, err)
 		for _, path := range paths {

@@ -1,6 +1,10 @@
 package kubernetes_test
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/x509"
+	"encoding/pem"
 	"maps"
 	"path"
 	"path/filepath"
@@ -110,6 +114,13 @@ func testSecretsAreKept(k *tools) {
 	kept, tls := secrets()
 	assert.Equal(t, access, kept)
 	assert.Equal(t, 3, len(tls))
+	for _, name := range []string{"ca.crt", "tls.crt"} {
+		block, _ := pem.Decode(tls[name])
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		assert.Equal(t, nil, err)
+		key, _ := certificate.PublicKey.(*ecdsa.PublicKey)
+		assert.T(t, key != nil && key.Curve == elliptic.P256(), name, certificate.PublicKeyAlgorithm)
+	}
 	all := k.objects()
 	assert.Equal(t, "Opaque kubernetes.io/tls", all["Secret/doozer"].Type+" "+all["Secret/doozer-tls"].Type)
 
@@ -215,10 +226,16 @@ func testProtections(k *tools) {
 	k.helm("upgrade new chart")
 	assert.Equal(t, "", until("new"))
 
-	// The claims of a removed release have a cluster, here one without TLS.
+	// The claims of a removed release do not say whether it had TLS, but its certificate does.
 	k.createClaim("journal-kept-doozer-1")
-	k.helm("install kept chart")
+	k.helmRefuses("install kept chart", "tls.enabled is not set, and the claims journal-kept-doozer-*")
+	k.helm("install kept chart --set tls.enabled=false")
 	assert.Equal(t, []bool{false, true}, has("kept"))
+	k.createClaim("journal-new-doozer-1")
+	k.helm("uninstall new")
+	k.helm("install new chart")
+	assert.Equal(t, []bool{true, true}, has("new"))
+
 	k.helm("install restored chart --set idle=true")
 	k.helm("install strict chart --set bootstrapOnce=true")
 	assert.Equal(t, "", until("kept")+until("restored")+until("strict"))

@@ -22,13 +22,13 @@ const (
 	gateways = "Deployment/doozer-etcd"
 )
 
-// testPodsOfManifests follows a cluster that begins with the plain manifests. Its pods are
-// replaced, it grows, the chart takes it over and turns TLS on, and it shrinks.
+// testPodsOfManifests follows a cluster that begins with the plain manifests. It gets TLS, a pod is
+// lost, it grows, the chart takes it over, and it shrinks.
 func testPodsOfManifests(k *tools) {
 	t, c := k.t, startNetwork(k)
 	k.kubectl("create", "secret", "generic", "doozer", "--from-literal=DOOZER_RWSECRET=a-secret-for-writes",
 		"--from-literal=DOOZER_ROSECRET=a-secret-for-reads")
-	k.kubectl("apply", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	k.kubectl("apply", "-f", "no-tls")
 	c.load()
 	all := []*pod{c.begin(nodes, 0), c.begin(nodes, 1)}
 	c.await(all[0].Process, "it waits for the third", func() bool {
@@ -55,14 +55,26 @@ func testPodsOfManifests(k *tools) {
 	const root = "--user=root:a-secret-for-writes"
 	c.etcdctl("--endpoints=doozer-etcd:2379", root, "put", "/key", "kept")
 	c.etcdctl("--endpoints=doozer-etcd:2379", root, "snapshot", "save", c.dir+"/keys.db") // the server needs /tmp
-	c.remove(gateway, all[1])
-	all[1] = c.begin(nodes, 1)
-	c.ready(all[1])
+
+	c.createCertificate("doozer-tls", c.signNodes(securetest.New(t, "operator")))
+	k.kubectl("apply", "--warnings-as-errors", "-f", "tls")
+	c.load()
+	c.remove(append(all, gateway)...)
+	all, gateway = c.beginAll(nodes), c.begin(gateways, 0)
+	c.ready(gateway)
+	c.checkLogin()
+	c.remove(gateway)
 	c.lose(all[2])
 	all[2] = c.begin(nodes, 2)
 	c.ready(all[2])
 	c.keeps(3)
+	c.growAndShrink(all)
+}
 
+// growAndShrink adds two pods to a cluster of the plain manifests, lets the chart take it over, and
+// removes those pods again.
+func (c *pods) growAndShrink(all []*pod) {
+	t, k := c.t, c.tools
 	k.kubectl("scale", "statefulset", "doozer", "--replicas=5")
 	c.load()
 	all = append(all, c.begin(nodes, 3), c.begin(nodes, 4))
@@ -73,15 +85,16 @@ func testPodsOfManifests(k *tools) {
 	}
 	c.keeps(5)
 
-	const values = " --set tls.enabled=true,etcd.enabled=true,etcd.separate.enabled=true,prometheus.enabled=true"
+	const values = " --set etcd.enabled=true,etcd.separate.enabled=true,prometheus.enabled=true"
 	takeOver := c.inManual(`helm (install doozer) doc/kubernetes/(chart --take-ownership \S+)`)[0]
 	k.helm(takeOver[1] + " " + takeOver[2] + values + ",replicaCount=5")
 	c.load()
 	assert.Equal(t, "a-secret-for-writes", c.secret(secretKey{"doozer", "DOOZER_RWSECRET"}))
-	c.remove(all...)
-	all = c.beginAll(nodes)
+	c.remove(all[1]) // a pod of the chart works together with those of the manifests
+	all[1] = c.begin(nodes, 1)
+	c.ready(all[1])
 	c.keeps(5)
-	gateway = c.begin(gateways, 0)
+	gateway := c.begin(gateways, 0)
 	c.ready(gateway)
 	c.checkLogin()
 	assert.T(t, strings.Contains(c.scrape("doozer-etcd", gateway), "doozer_etcd_calls_total"))
@@ -166,19 +179,10 @@ func (c *pods) importKey(p *pod) {
 // names in the manual. A client's certificate replaces the login.
 func testPodsWithClientCertificates(k *tools) {
 	t, c := k.t, startNetwork(k)
-	hosts := []string{"127.0.0.1", "doozer-etcd." + c.domain}
-	for i := range 5 {
-		hosts = append(hosts, fmt.Sprintf("doozer-%d.doozer", i))
-	}
 	authority := securetest.New(t, "operator")
 	client := authority.Client(t)
-	for name, files := range map[string]secure.Files{
-		"nodes":  authority.Sign(t, 24*time.Hour, x509.ExtKeyUsageServerAuth, hosts...),
-		"reader": client,
-	} {
-		k.kubectl("create", "secret", "generic", name, "--from-file=ca.crt="+files.CA,
-			"--from-file=tls.crt="+files.Cert, "--from-file=tls.key="+files.Key)
-	}
+	c.createCertificate("nodes", c.signNodes(authority))
+	c.createCertificate("reader", client)
 	k.helm("install doozer chart --set replicaCount=5,tls.enabled=true,tls.existingSecret=nodes,tls.clients=true," +
 		"etcd.enabled=true,etcd.certificates=true,prometheus.enabled=true,prometheus.clientSecret=reader")
 	c.load()
@@ -191,6 +195,21 @@ func testPodsWithClientCertificates(k *tools) {
 	out, err := c.asClient("curl", "-sSf", "-m", "60", "--cacert", client.CA, "-d", `{"key": "L2tleQ=="}`,
 		c.etcdURL()+"/v3/kv/range").CombinedOutput()
 	assert.NotEqual(t, nil, err, string(out))
+}
+
+// signNodes returns a certificate for five nodes, with the names in the manual.
+func (c *pods) signNodes(authority *securetest.Authority) secure.Files {
+	hosts := []string{"127.0.0.1", "doozer-etcd." + c.domain}
+	for i := range 5 {
+		hosts = append(hosts, fmt.Sprintf("doozer-%d.doozer", i))
+	}
+	return authority.Sign(c.t, 24*time.Hour, x509.ExtKeyUsageServerAuth, hosts...)
+}
+
+// createCertificate creates a Secret in cert-manager's format.
+func (k *tools) createCertificate(name string, files secure.Files) {
+	k.kubectl("create", "secret", "generic", name, "--from-file=ca.crt="+files.CA,
+		"--from-file=tls.crt="+files.Cert, "--from-file=tls.key="+files.Key)
 }
 
 // inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its

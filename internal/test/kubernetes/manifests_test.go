@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+
+	"github.com/ha/doozer/internal/test/kit/require"
 )
 
 var update = flag.Bool("update", false, "write the generated files")
@@ -17,15 +19,27 @@ var update = flag.Bool("update", false, "write the generated files")
 // The plain manifests are what the chart makes.
 func TestGeneratedManifests(t *testing.T) {
 	k := newOfflineTools(t)
-	render := func(template string) string {
-		text := k.helm("template doozer chart -f plain-values.yaml --show-only templates/" + template)
-		return "# \"make manifests\" generates this file from the Helm chart.\n" +
-			regexp.MustCompile(`(?m)\A---\n|^(# Source: .*)?\n`).ReplaceAllString(text, "")
+	// The URL of etcd's API has no namespace, so that the files fit any.
+	for dir, values := range map[string]string{
+		"tls":    "tls.enabled=true,tls.existingSecret=doozer-tls,etcd.advertise=https://doozer-etcd:2379",
+		"no-tls": "tls.enabled=false,etcd.advertise=http://doozer-etcd:2379",
+	} {
+		render := func(template string) string {
+			text := k.helm("template doozer chart -f plain-values.yaml --set " + values + " --show-only templates/" + template)
+			return "# \"make manifests\" generates this file from the Helm chart.\n" +
+				regexp.MustCompile(`(?m)\A---\n|^(# Source: .*)?\n`).ReplaceAllString(text, "")
+		}
+		checkGenerated(t, dir+"/doozer.yaml", "# A cluster of three nodes, each with a journal on a volume of its own. "+
+			"doc/kubernetes.md explains it.\n"+render("nodes.yaml"))
+		checkGenerated(t, dir+"/doozer-etcd.yaml", "# etcd's API for the programs of a namespace, in front of the cluster "+
+			"of doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
 	}
-	checkGenerated(t, "doozer.yaml", "# A cluster of three nodes, each with a journal on a volume of its own. "+
-		"doc/kubernetes.md explains it.\n"+render("nodes.yaml"))
-	checkGenerated(t, "doozer-etcd.yaml", "# etcd's API for the programs of a namespace, in front of the cluster of "+
-		"doozer.yaml. doc/etcd.md explains it.\n"+render("etcd.yaml"))
+}
+
+// Both Services tell a service mesh that the port named http has TLS, and only then.
+func TestPortNamesItsProtocol(t *testing.T) {
+	assert.Equal(t, 2, strings.Count(readFile(t, manifests+"tls/doozer.yaml"), "port: 8080, appProtocol: https"))
+	assert.T(t, !strings.Contains(readFile(t, manifests+"no-tls/doozer.yaml"), "appProtocol"))
 }
 
 // Without a cluster to look at, the chart does not guess whether it has TLS. A release gets no time for
@@ -99,7 +113,7 @@ func testReleasedManifests(k *tools) {
 	t, released := k.t, releasedFile(k.t, "doozer.yaml")
 	k.kubectl("apply", "-f", released, "-f", releasedFile(t, "doozer-etcd.yaml"))
 	before := k.objects()
-	k.kubectl("apply", "--warnings-as-errors", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	k.kubectl("apply", "--warnings-as-errors", "-f", "no-tls")
 	after := k.objects()
 	assert.Equal(t, []string{
 		"Deployment/doozer-etcd", "PodDisruptionBudget/doozer", "PodDisruptionBudget/doozer-etcd",
@@ -123,11 +137,11 @@ func testReleasedManifests(k *tools) {
 	for _, v := range before["StatefulSet/doozer"].Spec.Template.Spec.Containers[0].Env {
 		assert.T(t, slices.Contains(node.Env, v), v)
 	}
-	k.kubectl("delete", "--wait=false", "-f", "doozer.yaml", "-f", "doozer-etcd.yaml")
+	k.kubectl("delete", "--wait=false", "-f", "no-tls")
 
 	// A restore works after an adoption, although kubectl still owns the fields that Helm left unchanged.
 	k.kubectl("apply", "-f", released)
-	k.helm("install doozer chart --take-ownership --force-conflicts")
+	require.Contains(t, k.helm("install doozer chart --take-ownership --force-conflicts"), "There is no TLS")
 	k.helm("upgrade doozer chart --reuse-values --set idle=true")
 	k.helm("upgrade doozer chart --reuse-values --set idle=false")
 	k.helm("uninstall doozer")

@@ -46,7 +46,7 @@ func TestKubernetesVersion(t *testing.T) {
 			checkRolloutWaits(k)
 		},
 		"rollout-plain": func(k *tools) {
-			k.kubectl("apply", "-f", "doozer.yaml")
+			k.kubectl("apply", "-f", "tls/doozer.yaml")
 			checkRolloutWaits(k)
 		},
 		"platform": testPlatformValues,

@@ -16,16 +16,14 @@ tls.enabled and bootstrapOnce have no default value. A new cluster gets both, an
 {{- end }}
 {{- end }}
 
-{{/* Not empty if the nodes use TLS. */}}
+{{/* Not empty if the nodes use TLS. Only the values or the nodes' StatefulSet can turn it off. */}}
 {{- define "doozer.hasTLS" -}}
 {{- if kindIs "bool" .Values.tls.enabled }}
   {{- if .Values.tls.enabled }}true{{ end }}
 {{- else }}
   {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "doozer.name" .) }}
     {{- include "doozer.variable" (list . "DOOZERD_TLSCERT") }}
-  {{- else }}
-    {{- $hasSecret := lookup "v1" "Secret" .Release.Namespace (include "doozer.tlsSecret" .) }}
-    {{- if or $hasSecret (not (include "doozer.hasClaims" .)) }}true{{ end }}
+  {{- else }}true
   {{- end }}
 {{- end }}
 {{- end }}

@@ -3,9 +3,14 @@
 {{- $v := .Values }}
 {{- $hasTLS := include "doozer.hasTLS" . }}
 
-{{- /* Under Argo CD, a guess would stop the rollout of a cluster without TLS, or leave a new cluster without it. */}}
-{{- if and (not (kindIs "bool" $v.tls.enabled)) (not $v.tls.existingSecret) (not (lookup "v1" "Secret" .Release.Namespace "")) }}
-  {{- fail "tls.enabled is not set, and this rendering cannot see whether the cluster exists: set it to true for a new cluster or one with TLS, and to false for one that runs without TLS" }}
+{{- /* A guess would lock out the clients of a cluster without TLS, or leave a new cluster without it. */}}
+{{- if not (or (kindIs "bool" $v.tls.enabled) $v.tls.existingSecret (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
+  {{- $choice := "set it to true for a new cluster or one with TLS, and to false for one that runs without TLS" }}
+  {{- if not (lookup "v1" "Secret" .Release.Namespace "") }}
+    {{- fail (print "tls.enabled is not set, and this rendering cannot see whether the cluster exists: " $choice) }}
+  {{- else if and (include "doozer.hasClaims" .) (not (lookup "v1" "Secret" .Release.Namespace (include "doozer.tlsSecret" .))) }}
+    {{- fail (printf "tls.enabled is not set, and the claims journal-%s-* of an earlier installation do not say whether it had TLS: %s" $name $choice) }}
+  {{- end }}
 {{- end }}
 
 {{- /* Other charts have a policy by default, so their values omit the switch. A switch that is set to false is deliberate. */}}

@@ -1,6 +1,8 @@
 {{- $name := include "doozer.name" . }}
 {{- $etcd := include "doozer.nodesServeEtcd" . }}
-{{- $settings := .Values.settings | default dict -}}
+{{- $settings := .Values.settings | default dict }}
+{{- /* Without appProtocol, a service mesh takes the protocol from the port's name, and parses TLS as plain HTTP. */}}
+{{- $httpPort := printf "{name: http, port: 8080%s}" (empty (include "doozer.hasTLS" .) | ternary "" ", appProtocol: https") -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +14,7 @@ spec:
   selector: {app: {{ $name }}}
   ports:
     - {name: doozer, port: 8046}
-    - {name: http, port: 8080}
+    - {{ $httpPort }}
     {{- if $etcd }}
     - {name: etcd, port: 2379}
     {{- end }}
@@ -26,7 +28,7 @@ metadata:
   selector: {app: {{ $name }}}
   ports:
     - {name: doozer, port: 8046}
-    - {name: http, port: 8080}
+    - {{ $httpPort }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

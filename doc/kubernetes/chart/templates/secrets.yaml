@@ -43,8 +43,9 @@ The argument is a list of the chart's context, the Secret's name, its type and i
   {{- $full := print . "." $.Release.Namespace }}
   {{- $names = concat $names (list . $full (print $full ".svc") (print $full ".svc." $.Values.clusterDomain)) }}
 {{- end }}
-{{- $authority := genCA (print $name "-ca") 3650 }}
-{{- $certificate := genSignedCert $name (list "127.0.0.1") $names 3650 $authority }}
+{{- /* With a key on P-256, a handshake costs a node less than half the CPU time that RSA needs. */}}
+{{- $authority := genCAWithKey (print $name "-ca") 3650 (genPrivateKey "ecdsa") }}
+{{- $certificate := genSignedCertWithKey $name (list "127.0.0.1") $names 3650 $authority (genPrivateKey "ecdsa") }}
 {{- $data := dict "ca.crt" (b64enc $authority.Cert) "tls.crt" (b64enc $certificate.Cert) "tls.key" (b64enc $certificate.Key) }}
 ---
 {{ include "doozer.generatedSecret" (list . $tls "kubernetes.io/tls" $data) }}

@@ -4,7 +4,7 @@
 //
 // Reading order: zone.go has the names and their records, answer.go and packed.go the answers, all
 // without input or output. follow.go keeps the zone up to date with a store. In server.go and tcp.go are
-// the sockets, and in limit.go the limit for each client.
+// the sockets, and in limit.go and conn_limit.go the limits of UDP and TCP.
 package dnsserver
 
 import (
@@ -108,7 +108,7 @@ func Listen(cfg Config) (*Server, error) {
 		user:    cfg.User,
 		closes:  cfg.UntilUsers && cfg.User == "",
 		log:     cfg.Log,
-		conns:   newConnLimit(),
+		conns:   newConnLimit(maxConns()),
 		metrics: newMetrics(),
 	}
 

@@ -176,7 +176,7 @@ func TestFollowBeyondHistory(t *testing.T) {
 func TestSlowClients(t *testing.T) {
 	s, stop := startServer(t, "127.0.0.1:0")
 	s.zone.Store(zoneOf("web/a 10.0.0.1:80"))
-	for i := range maxClientConns - 1 {
+	for i := range 16 {
 		conn, err := net.Dial("tcp", s.Addr())
 		assert.Equal(t, nil, err)
 		defer conn.Close()
@@ -199,14 +199,14 @@ func TestSlowClientDoesNotDelayTheEnd(t *testing.T) {
 		defer stop()
 		l, err := netenv.Listen(ctx, "127.0.0.1:0")
 		assert.Equal(t, nil, err)
-		s := &Server{tcp: l, conns: newConnLimit()}
+		s := &Server{tcp: l, conns: newConnLimit(maxConns())}
 		var serving sync.WaitGroup
 		serving.Go(func() { s.serveTCP(ctx) })
 
 		_, err = netenv.Dial(ctx, "tcp", s.Addr())
 		assert.Equal(t, nil, err)
 		synctest.Wait()
-		assert.Equal(t, 1, s.conns.open.Size())
+		assert.Equal(t, 1, len(s.conns.slots))
 
 		began := time.Now()
 		stop()
@@ -214,41 +214,6 @@ func TestSlowClientDoesNotDelayTheEnd(t *testing.T) {
 		serving.Wait()
 		assert.Equal(t, time.Duration(0), time.Since(began))
 	})
-}
-
-// A client with too many connections gets no other one. When all clients together have too many,
-// the one that was silent for longest is closed.
-func TestConnLimit(t *testing.T) {
-	l := newConnLimit()
-	var conns []*fakeConn
-	for i := range maxConns {
-		c := &fakeConn{client: i / maxClientConns}
-		assert.T(t, l.admit(c))
-		conns = append(conns, c)
-	}
-
-	assert.T(t, !l.admit(&fakeConn{client: 0}))
-	l.renew(conns[0])
-	assert.T(t, l.admit(&fakeConn{client: 99}))
-	assert.Equal(t, false, conns[0].closed)
-	assert.Equal(t, true, conns[1].closed)
-	assert.Equal(t, false, conns[2].closed)
-	l.remove(conns[1])
-	assert.T(t, l.admit(&fakeConn{client: 0}))
-	assert.Equal(t, true, conns[2].closed)
-}
-
-type fakeConn struct {
-	net.Conn
-	client int
-	closed bool
-}
-
-func (c *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, byte(c.client))} }
-
-func (c *fakeConn) Close() error {
-	c.closed = true
-	return nil
 }
 
 // The answer comes from the address that the query was sent to, also if the server listens on all

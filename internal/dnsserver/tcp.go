@@ -2,25 +2,25 @@ package dnsserver
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"sync"
 	"time"
 
 	"github.com/miekg/dns"
-
-	"github.com/ha/doozer/internal/sys/bounded"
 )
 
-// Limits on TCP connections. A client may keep one open for its next queries.
 const (
-	maxConns       = 128
-	maxClientConns = 16
-	idleTimeout    = 10 * time.Second
-	writeTimeout   = 2 * time.Second
+	idleTimeout  = 10 * time.Second // a client may keep a connection open for its next queries
+	writeTimeout = 2 * time.Second
+
+	// An evicted connection still answers the queries that have arrived. A lookup can have two, for A and
+	// AAAA. Their answers go to the socket's buffer, so only a client that does not read makes them wait.
+	lastAnswers      = 2
+	lastWriteTimeout = 100 * time.Millisecond
 )
 
-// serveTCP accepts connections. Each has a goroutine, so a slow client delays no other.
+// serveTCP accepts connections. Each has a goroutine, so a slow client delays no other. In a burst,
+// further connections wait in the listener's backlog.
 func (s *Server) serveTCP(ctx context.Context) {
 	var serving sync.WaitGroup
 	defer serving.Wait()
@@ -32,26 +32,23 @@ func (s *Server) serveTCP(ctx context.Context) {
 			}
 			continue
 		}
-		if !s.conns.admit(conn) {
-			conn.Close()
-			continue
-		}
+		c := s.conns.admit(conn)
 		serving.Go(func() {
-			defer s.conns.remove(conn)
+			defer s.conns.remove(c)
 			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			s.serveConn(conn)
+			s.serveConn(c)
 		})
 	}
 }
 
-// serveConn answers the queries of a connection until the client is silent for too long, or does
-// not read its answers.
-func (s *Server) serveConn(conn net.Conn) {
-	defer conn.Close()
-	framed := &dns.Conn{Conn: conn}
+// serveConn answers the queries of a connection until it is evicted, or the client is silent for too
+// long, or does not read its answers.
+func (s *Server) serveConn(c *tcpConn) {
+	defer c.Close()
+	framed := &dns.Conn{Conn: c.Conn}
 	query, answer := make([]byte, maxUDP), make([]byte, maxUDP)
-	for {
-		if conn.SetReadDeadline(time.Now().Add(idleTimeout)) != nil {
+	for left := lastAnswers; left > 0; {
+		if c.SetReadDeadline(time.Now().Add(idleTimeout)) != nil {
 			return
 		}
 		n, err := framed.Read(query)
@@ -59,62 +56,15 @@ func (s *Server) serveConn(conn net.Conn) {
 			return
 		}
 
-		wire := s.answer(answer, query[:n], maxTCP, func() netip.Addr { return addrOf(conn.LocalAddr()) })
-		if wire == nil || conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
+		wire := s.answer(answer, query[:n], maxTCP, func() netip.Addr { return addrOf(c.LocalAddr()) })
+		if wire == nil {
 			return
 		}
-
+		if isEvicted := s.conns.beginAnswer(c); isEvicted {
+			left--
+		}
 		if _, err := framed.Write(wire); err != nil {
 			return
 		}
-		s.conns.renew(conn)
-	}
-}
-
-// connLimit limits the connections. When there are too many, the one that has asked nothing for
-// longest is closed. So a client that only connects cannot lock out others.
-type connLimit struct {
-	mu      sync.Mutex
-	open    bounded.Set[net.Conn]
-	clients map[netip.Addr]int // the number of open connections per client
-}
-
-func newConnLimit() *connLimit { return &connLimit{clients: make(map[netip.Addr]int)} }
-
-// admit adds a connection, unless its client has too many.
-func (l *connLimit) admit(conn net.Conn) bool {
-	client := addrOf(conn.RemoteAddr())
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.clients[client] == maxClientConns {
-		return false
-	}
-	l.clients[client]++
-	l.put(conn)
-	return true
-}
-
-// renew marks a connection as the most recently used, so that it is evicted last.
-func (l *connLimit) renew(conn net.Conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open.Remove(conn)
-	l.put(conn)
-}
-
-func (l *connLimit) put(conn net.Conn) {
-	for _, oldest := range l.open.Put(conn, 1, maxConns) {
-		oldest.Close() // its goroutine then fails, and cleans up
-	}
-}
-
-// remove removes a connection that has ended.
-func (l *connLimit) remove(conn net.Conn) {
-	client := addrOf(conn.RemoteAddr())
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open.Remove(conn)
-	if l.clients[client]--; l.clients[client] == 0 {
-		delete(l.clients, client)
 	}
 }

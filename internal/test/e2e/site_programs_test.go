@@ -28,8 +28,7 @@ func (s *site) startCallers(t *testing.T) {
 	startNginx(t, printed.Block(t, "resolvers.md", "proxy_pass",
 		"8000", front, "127.0.0.1:5335", cache, "8080", portOfAddr(s.servers[0])))
 	s.callers = []caller{
-		proxyCaller("HAProxy", s.startHAProxy(t, "")),
-		proxyCaller("HAProxy with DNS over TCP", s.startHAProxy(t, "tcp@")),
+		proxyCaller("HAProxy", s.startHAProxy(t)),
 		proxyCaller("nginx with a template", s.startTemplatedNginx(t)),
 		s.dnsCaller(t, "Unbound", cache),
 		s.dnsCaller(t, "dnsmasq", startDnsmasq(t, cache)),
@@ -78,13 +77,13 @@ func (s *site) dnsCaller(t *testing.T, name, addr string) caller {
 	}}
 }
 
-func (s *site) startHAProxy(t *testing.T, transport string) (front string) {
+// startHAProxy returns the address of a frontend, which also has the states of the servers at /stats.
+func (s *site) startHAProxy(t *testing.T) (front string) {
 	t.Helper()
 	front = freeAddr(t)
 	settings := printed.Block(t, "resolvers.md", "server-template", nodeReplacements(":8053", s.PortAddrs("-dns"))...)
 	conf := "defaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n" +
-		"frontend front\n bind " + front + "\n default_backend web\n" +
-		strings.ReplaceAll(settings, "127.0.0.1", transport+"127.0.0.1")
+		"frontend front\n bind " + front + "\n stats uri /stats\n default_backend web\n" + settings
 	startCommand(t, "HAProxy", exec.Command("haproxy", "-db", "-f", writeConfig(t, conf)))
 	return front
 }

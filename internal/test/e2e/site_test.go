@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -136,6 +137,33 @@ func TestSiteFollowsServices(t *testing.T) {
 	s.list(t, 2)
 	assert.Equal(t, nil, first.Close(timed(t)))
 	s.awaitServers(t, s.servers[1:])
+}
+
+// The manual's settings serve as many instances as they have slots, here with long names.
+func TestHAProxyGetsAllInstances(t *testing.T) {
+	testenv.SkipIfShort(t)
+	t.Parallel()
+	const instances = 200
+	s := startSite(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0") // reserves a port, at which the other addresses refuse the checks
+	assert.Equal(t, nil, err)
+	defer l.Close()
+	txn := new(client.Txn)
+	for i := range instances {
+		addr := fmt.Sprintf("127.0.1.%d:%s", i+1, portOfAddr(l.Addr().String()))
+		txn.Set(fmt.Sprint("/services/web/web-deployment-5d8f7c9b6d-", i), client.Clobber, []byte(addr))
+	}
+	_, err = s.admin.Commit(timed(t), txn)
+	assert.Equal(t, nil, err)
+
+	front := s.startHAProxy(t)
+	poll.UntilNil(t, "HAProxy knows all instances", func() error {
+		stats, err := fetch("http://" + front + "/stats;csv")
+		if slots, empty := strings.Count(stats, "\nweb,web"), strings.Count(stats, ",MAINT"); slots-empty != instances {
+			return fmt.Errorf("%d of its %d slots are empty: %v", empty, slots, err)
+		}
+		return nil
+	})
 }
 
 // All programs share the faults, each of which outlasts their default caches. A hung node is as

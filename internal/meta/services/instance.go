@@ -7,6 +7,7 @@
 package services
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -81,37 +82,43 @@ func parseValue(value []byte) (Instance, error) {
 
 // parseObject reads a JSON object. Unknown keys are for other readers of the file.
 func parseObject(value []byte) (in Instance, host string, err error) {
-	object := struct {
-		Host                   string
-		Port, Priority, Weight json.Number // Quoted numbers are accepted, since many templates write them.
-		Tags                   tags
-	}{Port: "0", Priority: "0", Weight: json.Number(strconv.Itoa(defaultWeight))}
-
-	if err := json.Unmarshal(value, &object); err != nil {
+	var raw struct{ Host, Port, Priority, Weight, Tags json.RawMessage }
+	if err := json.Unmarshal(value, &raw); err != nil {
 		return in, "", fmt.Errorf("its JSON: %w", err)
 	}
-	in.Tags = object.Tags
+	var address string
+	err = cmp.Or(decodeField("host", raw.Host, &address, "a string"),
+		decodeField("tags", raw.Tags, (*tags)(&in.Tags), "a list of strings, or a string"))
+	if err != nil {
+		return in, "", err
+	}
+
+	in.Weight = defaultWeight
 	for _, field := range []struct {
 		name string
-		text json.Number
+		raw  json.RawMessage
 		to   *uint16
 	}{
-		{"port", object.Port, &in.Port},
-		{"priority", object.Priority, &in.Priority},
-		{"weight", object.Weight, &in.Weight},
+		{"port", raw.Port, &in.Port},
+		{"priority", raw.Priority, &in.Priority},
+		{"weight", raw.Weight, &in.Weight},
 	} {
-		n, err := field.text.Float64() // some languages write 80 as 80.0
+		const want = "a whole number from 0 to 65535"
+		text := json.Number(strconv.Itoa(int(*field.to))) // Quoted numbers are accepted, since many templates write them.
+		if err := decodeField(field.name, field.raw, &text, want); err != nil {
+			return in, "", err
+		}
+		n, err := text.Float64() // some languages write 80 as 80.0
 		if err != nil || n < 0 || n > math.MaxUint16 || n != math.Trunc(n) {
-			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be a whole number from 0 to 65535",
-				field.name, field.text)
+			return in, "", fmt.Errorf("its JSON: %s is %.20q, and has to be %s", field.name, text, want)
 		}
 		*field.to = uint16(n)
 	}
 
-	if object.Host == "" {
+	if address == "" {
 		return in, "", errors.New(`it has no host: its JSON needs the address in the key "host"`)
 	}
-	host, port, err := splitPort(object.Host)
+	host, port, err := splitPort(address)
 	switch {
 	case err != nil || port == 0:
 	case in.Port != 0 && in.Port != port:
@@ -120,6 +127,14 @@ func parseObject(value []byte) (in Instance, host string, err error) {
 		in.Port = port
 	}
 	return in, host, err
+}
+
+// decodeField decodes the value of a key, if the object has that key. want names the type in an error.
+func decodeField(name string, raw json.RawMessage, to any, want string) error {
+	if raw != nil && json.Unmarshal(raw, to) != nil {
+		return fmt.Errorf("its JSON: %s has to be %s", name, want)
+	}
+	return nil
 }
 
 // tags are a JSON array, or text with commas between them.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/client/internal/retry"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/text/redact"
 )
 
@@ -36,6 +37,10 @@ type HealthCheck struct {
 	// Changed, if set, is called whenever the service becomes healthy (nil) or unhealthy, and once
 	// if it starts with Failures failed checks. It must return soon.
 	Changed func(reason error)
+
+	// NewReason, if set, is called after Changed has received a failure, whenever the service stays unhealthy for
+	// another reason. It suits a log: the pause between two calls doubles from 10 s to 10 minutes. It must return soon.
+	NewReason func(reason error)
 }
 
 // RegisterChecked is like [Client.Register] for a service with a health check, which runs in this
@@ -96,12 +101,22 @@ func (r *Registration) runChecks() {
 func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason string, changed bool) bool) {
 	h := serviceHealth{check: &check, healthy: check.Passed}
 	runner := checkRunner{check: &check}
+	var reasons *services.ReasonLog // nil unless the service was reported as unhealthy
 	for {
 		err := runner.run(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		reason, changed := h.note(err, time.Now())
+		switch {
+		case err == nil:
+			reasons = nil
+		case changed:
+			reasons = new(services.ReasonLog)
+			reasons.Admit(reasonText(err), time.Now())
+		case reasons != nil && check.NewReason != nil && reasons.Admit(reasonText(err), time.Now()):
+			check.NewReason(err)
+		}
 		if !use(err, reason, changed) || !retry.Sleep(ctx, h.pause()) {
 			return
 		}

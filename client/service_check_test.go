@@ -254,6 +254,33 @@ func TestServiceHealthAfterPassedCheck(t *testing.T) {
 	})
 }
 
+// A reason that lasts is reported once, and one that differs at each check ever more rarely.
+func TestNewReasonsOfUnhealthyService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		var reported []string
+		check := HealthCheck{Interval: time.Second, Failures: 1, Run: func(context.Context) error {
+			switch age := time.Since(begun); {
+			case age == 0:
+				return errors.New("refused")
+			case age < time.Hour:
+				return errors.New("status 400")
+			default:
+				return fmt.Errorf("minute %d, %v", int(age.Minutes()), age)
+			}
+		}}
+		check.NewReason = func(reason error) { reported = append(reported, strings.Split(reason.Error(), ",")[0]) }
+		ctx, cancel := context.WithTimeout(t.Context(), 95*time.Minute)
+		defer cancel()
+		for reason := range check.Changes(ctx) {
+			reported = append(reported, reason.Error())
+		}
+		assert.Equal(t, []string{
+			"refused", "status 400", "minute 60", "minute 60", "minute 62", "minute 64", "minute 70", "minute 80", "minute 90",
+		}, reported)
+	})
+}
+
 // A check that ignores its context fails in time. It runs once at a time.
 func TestCheckHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ from typing import Any, Callable
 from unittest.mock import patch
 
 import doozer
-from doozer import _inbox, _sharing, _watch
+from doozer import _health, _inbox, _sharing, _watch
 
 _, USER, ADMIN, DIR, RULES = sys.argv
 admin = doozer.Client.from_file(ADMIN, timeout=60)
@@ -332,11 +332,26 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
     until(lambda: all(text in str(warnings) for text in ("schedule is in the way", "positional argument")))
 
 
+def check_new_reasons(db: doozer.Client, keep: Callable[[Any], Any]) -> None:
+    """The log gets each new reason of a failing check, with pauses that double."""
+    reasons = iter(["refused"])
+
+    def fail(_timeout: float) -> None:
+        raise RuntimeError(next(reasons, "status 400"))
+
+    with patch.object(_health, "REASON_INTERVAL", 0.01):
+        keep(db.register(DIR, "failing", "", doozer.HealthCheck(fail, interval=0.05, timeout=60)))
+        until(lambda: "status 400" in str(warnings))
+    log = _health.ReasonLog()
+    assert [now for now in range(1900) if log.admit(str(now), now)] == [0, 10, 30, 70, 150, 310, 630, 1230, 1830]
+    assert [log.admit(reason, 9000) for reason in ("1830", None, "1830")] == [False, False, True]
+
+
 logging.captureWarnings(True)  # Python 3.12 warns of the fork
 logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getMessage()))
 shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_refused_route]
 shared += [check_lock_without_stream, check_lock_in_fleet]
-alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings]
+alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings, check_new_reasons]
 alone += [check_requests]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]

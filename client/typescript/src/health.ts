@@ -23,6 +23,7 @@ export interface HealthCheck {
 
 const firstPause = 100; // milliseconds after the first failure of a service that starts; then twice as long each time
 const reasonInterval = 10_000; // milliseconds between two changes of the reason of an unhealthy service
+const longestLogPause = 600_000; // milliseconds; the pause between two reasons in the log doubles up to this
 const longestReason = 500; // characters of a reason in the tree
 const longestText = 300; // characters of an answer that become a part of the reason
 const leastSecret = 8; // characters by which a secret is recognized; a shorter value of a query is none
@@ -143,11 +144,27 @@ class Health {
   }
 }
 
+/** Decides which reasons of an unhealthy service are logged. A reason with a time is new at each check, so the pauses grow. */
+class ReasonLog {
+  private logged: string | undefined;
+  private due = -Infinity;
+  private pause = 0;
+
+  /** Returns whether to log a reason now. undefined says that the service is healthy. */
+  admit(reason: string | undefined, now: number): boolean {
+    if (reason === undefined) [this.logged, this.due, this.pause] = [undefined, now, 0];
+    if (reason === this.logged || now < this.due) return false;
+    this.pause = Math.min(Math.max(2 * this.pause, reasonInterval), longestLogPause);
+    [this.logged, this.due] = [reason, now + this.pause];
+    return true;
+  }
+}
+
 /** Checks a service until `closed` is aborted. */
 export class Monitor {
   private readonly health: Health;
   private readonly timeout: number;
-  private isLogged = false; // the log has said why the service is unhealthy
+  private readonly reasons = new ReasonLog();
   private late: Promise<unknown> | undefined; // a check that did not end in time
 
   constructor(
@@ -170,11 +187,9 @@ export class Monitor {
     while (!this.closed.aborted) {
       const before = this.reason;
       this.health.note(await this.checkOnce(), performance.now());
-      if (this.reason !== before && !this.closed.aborted) {
-        if (this.reason !== undefined && !this.isLogged) console.warn(`doozer: ${this.path} is unhealthy, so it is not listed: ${this.reason}`);
-        this.isLogged = this.reason !== undefined;
-        this.changed();
-      }
+      if (this.closed.aborted) return;
+      if (this.reasons.admit(this.reason, performance.now())) console.warn(`doozer: ${this.path} is unhealthy, so it is not listed: ${this.reason}`);
+      if (this.reason !== before) this.changed();
       await sleep(this.health.pause, this.closed);
     }
   }

@@ -282,9 +282,19 @@ async function checkWarnings(db, keep) {
   for (const text of ["schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
 }
 
+/** The log gets each new reason of a failing check, after a pause. This moves the clock, so it is the last check. */
+async function checkNewReasons(db, keep) {
+  const reasons = ["refused"];
+  const now = performance.now.bind(performance);
+  keep(await db.register(dir, "failing", "", { run: () => Promise.reject(new Error(reasons.pop() ?? "status 400")), interval: 200 }));
+  await until("the first reason", () => warnings.join().includes("not listed: refused"));
+  performance.now = () => now() + 10_000;
+  await until("the lasting reason", () => warnings.join().includes("not listed: status 400"));
+}
+
 const ofLoad = [checkMany, checkFullStream, checkSlowReader, checkBusyReader, checkBusyProgram, checkBudget];
 const ofLife = [checkShortWatches, checkSharedStart, checkJoin, checkJoinTooLate, checkClose];
-for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkLockInFleet, checkErrors, checkShortHistory, checkUnknownRoute, checkWarnings]) {
+for (const check of [...ofLife, ...ofLoad, checkLockWithoutStream, checkLockInFleet, checkErrors, checkShortHistory, checkUnknownRoute, checkWarnings, checkNewReasons]) {
   const [db, kept] = [await Client.fromFile(user, { timeout: 60_000 }), []];
   db.nodes.choice.takeRedial = () => false; // on a busy machine, hedges would add to the counted connections
   dials = 0;

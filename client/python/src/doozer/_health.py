@@ -25,6 +25,7 @@ MAX_TEXT = 300  # bytes of an answer that are read, for the reason
 LEAST_SECRET = 8  # characters by which a secret is recognized; a shorter value of a query is none
 FIRST_PAUSE = 0.1  # seconds after the first failure of a service that starts; then twice as long each time
 REASON_INTERVAL = 10.0  # seconds between two changes of the reason of an unhealthy service
+LONGEST_LOG_PAUSE = 600.0  # seconds; the pause between two reasons in the log doubles up to this
 
 
 class _Probe:
@@ -143,12 +144,31 @@ class Health:
         return float(min(self.check.interval, FIRST_PAUSE * 2 ** (self._failures - 1)))
 
 
+class ReasonLog:
+    """Decides which reasons of an unhealthy service are logged. A reason with a time is new at each check, so the pauses grow."""
+
+    def __init__(self) -> None:
+        self._logged: str | None = None
+        self._due = float("-inf")
+        self._pause = 0.0
+
+    def admit(self, reason: str | None, now: float) -> bool:
+        """Return whether to log a reason now. None says that the service is healthy."""
+        if reason is None:
+            self._logged, self._due, self._pause = None, now, 0.0
+        if reason == self._logged or now < self._due:
+            return False
+        self._pause = min(max(2 * self._pause, REASON_INTERVAL), LONGEST_LOG_PAUSE)
+        self._logged, self._due = reason, now + self._pause
+        return True
+
+
 class Monitor:
     """Checks a service in a job of its own, until it is closed."""
 
     def __init__(self, path: str, check: HealthCheck, changed: Callable[[], None], runtime: Runtime) -> None:
         self._path = path
-        self._is_logged = False  # the log has said why the service is unhealthy
+        self._reasons = ReasonLog()
         self._health = Health(check)
         self._changed = changed
         self._runtime = runtime
@@ -176,10 +196,9 @@ class Monitor:
         while not self._closed.is_set:
             before = self.reason
             self._health.note(await self._check_once(), time.monotonic())
+            if self._reasons.admit(self.reason, time.monotonic()) and not self._closed.is_set:
+                log.warning("%s is unhealthy, so it is not listed: %s", self._path, self.reason)
             if self.reason != before:
-                if self.reason is not None and not self._is_logged and not self._closed.is_set:
-                    log.warning("%s is unhealthy, so it is not listed: %s", self._path, self.reason)
-                self._is_logged = self.reason is not None
                 self._changed()
             await self._closed.wait(self._health.pause())
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 )
 
 // healthFlags describe the health checks of register or elect.
@@ -38,6 +39,7 @@ func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 // chooseCheck sets s.check.Run to a function that runs the given checks, if there are any.
 func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 	s.inv = inv
+	s.check.NewReason = func(reason error) { inv.Report("the service is still unhealthy: %.500s", cli.OneLine(reason)) }
 	runs := make([]checkFunc, len(s.given))
 	err := s.given.forEach(func(i int) (err error) {
 		runs[i], err = s.newCheck(s.given[i])

@@ -9,6 +9,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
 )
@@ -85,7 +86,7 @@ func (l *serviceListing) awaitTurn(running context.Context) turn {
 	}
 	defer c.Close()
 
-	trial, wasRefused := trial{check: l.health.check}, false
+	trial, wasRefused := trial{check: l.health.check, inv: l.inv}, false
 	for pause := time.Duration(0); wait.Sleep(running, pause); {
 		pause = takeoverPause
 		switch predecessor, err := l.readPredecessor(running, c); {
@@ -120,6 +121,9 @@ func isLastingRefusal(err error) bool {
 // trial checks a command that waits for the path of a predecessor.
 type trial struct {
 	check     client.HealthCheck
+	inv       *subcmd.Invocation
+	failures  int // the number of failed checks
+	reasons   services.ReasonLog
 	begun     time.Time     // when the predecessor was first seen
 	nextCheck time.Time     // the earliest time for the next check
 	pause     time.Duration // the time between the latest failed check and nextCheck
@@ -133,8 +137,13 @@ func (t *trial) passesCheck(ctx context.Context) bool {
 		return true
 	case time.Now().Before(t.nextCheck):
 		return false
-	case runWithin(ctx, t.check.Timeout, t.check.Run) == nil:
+	}
+	err := runWithin(ctx, t.check.Timeout, t.check.Run)
+	if err == nil {
 		return true
+	}
+	if t.failures++; t.failures >= t.check.Failures && ctx.Err() == nil && t.reasons.Admit(err.Error(), time.Now()) {
+		t.inv.Report("the service is unhealthy, and does not take the path: %.500s", cli.OneLine(err))
 	}
 	t.pause = min(max(2*t.pause, takeoverPause/2), t.check.Interval)
 	t.nextCheck = time.Now().Add(t.pause)

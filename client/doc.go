@@ -239,6 +239,7 @@
 //	ErrSessionLost     the session has ended, or may have; so have its locks and files
 //	ErrSessionClosed   Close was called
 //	ErrLocked          TryLock: another session has the lock
+//	ErrStrayFile       TryLock: a file of no contender blocks the lock
 //	ErrLockHeld        the write would take a lock from a program that may still run: see Holder
 //	ErrLockLost        the file of the lock was deleted or overwritten
 //	ErrUnlocked        Unlock was called

@@ -16,6 +16,10 @@ var (
 	ErrLocked   = errors.New("another session has the lock")
 	ErrLockLost = errors.New("lock lost")
 	ErrUnlocked = errors.New("lock released")
+
+	// ErrStrayFile says that a lock is blocked by a file in its directory that belongs to no contender. Unlike
+	// ErrLocked, it does not end when another program has finished its work.
+	ErrStrayFile = errors.New("a stray file blocks the lock")
 )
 
 // A Lock is held by one session at a time. Waiting sessions form a queue: each has an ephemeral
@@ -56,34 +60,51 @@ func (s *Session) Lock(ctx context.Context, path string) (*Lock, error) {
 	return s.Semaphore(ctx, path, 1)
 }
 
-// TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked]. If a file without
-// a session blocks the lock, the error names it.
+// TryLock takes the lock at path if it is free. Otherwise it returns [ErrLocked], or an
+// [ErrStrayFile] that names the file.
 func (s *Session) TryLock(ctx context.Context, path string) (*Lock, error) {
 	return s.TrySemaphore(ctx, path, 1)
 }
 
-// obstacleError is ErrLocked for a lock whose first file, at this path, belongs to no session.
-type obstacleError string
+// strayError is ErrStrayFile for the file at this path.
+type strayError string
 
-func (e obstacleError) Error() string { return ctl.ObstacleText(string(e)) }
+func (e strayError) Error() string { return ctl.ObstacleText(string(e)) }
 
-func (obstacleError) Unwrap() error { return ErrLocked }
+func (strayError) Unwrap() error { return ErrStrayFile }
 
-// whyLocked returns the error of TryLock, given the first file in the lock's queue: an obstacleError if
-// that file belongs to no session, and otherwise ErrLocked. An ordinary holder costs no request.
-func (c *Client) whyLocked(ctx context.Context, first Leader) error {
-	if ctl.LockOf(first.Path, string(first.Value)) != "" {
-		return ErrLocked
+// revokedError is ErrLocked for the entry of a revoked session at this path, whose holder may still run.
+type revokedError string
+
+func (e revokedError) Error() string { return string(e) + " is in the way until it expires" }
+
+func (revokedError) Unwrap() error { return ErrLocked }
+
+// whyLocked returns the error of TryLock, given the files whose turn has come in the lock's queue. It is
+// ErrLocked itself if they all belong to sessions.
+func (c *Client) whyLocked(ctx context.Context, front ...string) error {
+	reads := make([]Read, 0, 2*len(front))
+	for _, file := range front {
+		reads = append(reads, Read{Path: file, NoValue: true}, Read{Path: ctl.Links + file})
 	}
-	link, rev, err := c.Get(ctx, ctl.Links+first.Path)
-	if _, isLifetime := ctl.ParseLifetime(string(link)); err != nil || rev != Missing && !isLifetime {
-		return ErrLocked
+	why, results := ErrLocked, c.ReadAll(ctx, reads)
+	for i, file := range front {
+		entry, link, owner := results[2*i], results[2*i+1], ""
+		if err := cmp.Or(entry.Err, link.Err); err != nil {
+			return err
+		}
+		if len(link.Files) > 0 {
+			owner = string(link.Files[0].Value)
+		}
+		switch {
+		case len(entry.Files) == 0: // it has just left
+		case ctl.IsStray(file, owner):
+			return strayError(file)
+		case ctl.SessionOfLink(owner) == "":
+			why = revokedError(file)
+		}
 	}
-	// The file's link to its session may be missing only because both have just been deleted.
-	if _, rev, err := c.Stat(ctx, first.Path); err != nil || rev != first.Token {
-		return ErrLocked
-	}
-	return obstacleError(first.Path)
+	return why
 }
 
 // acquireLock adds an entry to the queue of a lock, and calls wait until the entry holds the lock.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ha/doozer/internal/ctl"
 )
@@ -38,7 +39,7 @@ func (s *Session) Semaphore(ctx context.Context, path string, holders int) (*Loc
 	return s.acquireLock(ctx, path, ctl.PlaceValue(s.name, holders), (*queueEntry).awaitTurn)
 }
 
-// TrySemaphore is [Session.Semaphore], but returns [ErrLocked] instead of waiting.
+// TrySemaphore is [Session.Semaphore], but returns [ErrLocked] or [ErrStrayFile] instead of waiting.
 func (s *Session) TrySemaphore(ctx context.Context, path string, holders int) (*Lock, error) {
 	err := ctl.CheckHolders(int64(holders))
 	if err == nil {
@@ -51,7 +52,7 @@ func (s *Session) TrySemaphore(ctx context.Context, path string, holders int) (*
 	return s.acquireLock(ctx, path, ctl.PlaceValue(s.name, holders), func(p *queueEntry, ctx context.Context) error {
 		at, err := p.readFirstPosition(ctx)
 		if err == nil && at.blockers != nil {
-			return ErrLocked
+			return s.client.whyNoRoom(ctx, path, holders)
 		}
 		return err
 	})
@@ -70,13 +71,25 @@ func (c *Client) checkRoom(ctx context.Context, dir string, limit int) error {
 
 	next := ctl.Place{Token: endOfQueue, Limit: limit}
 	at, err := c.readPosition(ctx, dir, next, isTooLate)
-	switch {
-	case err != nil || at.blockers == nil:
+	if err != nil || at.blockers == nil {
 		return err
-	case at.blockers[0].Limit != limit: // the blocker may be a stray file that belongs to no session
-		return c.whyLocked(ctx, Leader{Path: at.blockers[0].Path, Token: at.blockers[0].Token})
 	}
-	return ErrLocked
+	return c.whyNoRoom(ctx, dir, limit)
+}
+
+// whyNoRoom is whyLocked for the first limit files of a queue.
+func (c *Client) whyNoRoom(ctx context.Context, dir string, limit int) error {
+	v, err := c.readAll(ctx, selection{glob: dir + "/*"}, 0, isTooLate)
+	if err != nil {
+		return err
+	}
+	var front []string
+	for _, p := range slices.Backward(placesBefore(v, endOfQueue)) {
+		if len(front) < limit {
+			front = append(front, p.Path)
+		}
+	}
+	return c.whyLocked(ctx, front...)
 }
 
 // checkLimit refuses a new entry that allows a different number of holders than the first entry of the
@@ -106,10 +119,9 @@ func (c *Client) compareLimit(ctx context.Context, dir string, limit int, again 
 
 // whyBlocked returns the error for a contender that cannot get a lock whose first queue entry is head.
 // That is ErrHoldersDiffer if head is a real entry that allows a number of holders other than limit.
-// Otherwise the error matches ErrLocked: see whyLocked.
+// Otherwise it is the error of whyLocked.
 func (c *Client) whyBlocked(ctx context.Context, head Leader, limit int) error {
-	err := c.whyLocked(ctx, head)
-	if _, isObstacle := err.(obstacleError); isObstacle || head.limit() == limit {
+	if err := c.whyLocked(ctx, head.Path); err != ErrLocked || head.limit() == limit {
 		return err
 	}
 	return holdersError{head.limit(), limit}

@@ -93,12 +93,12 @@ func TestSemaphoreRefusesOtherNumbers(t *testing.T) {
 
 		setFile(t, s.client, "/l/notes", "")
 		err := errorOf(s.TrySemaphore(ctx, "/l", 3))
-		assert.T(t, errors.Is(err, ErrLocked) && strings.Contains(err.Error(), "/l/notes is in the way"), err)
+		assert.T(t, errors.Is(err, ErrStrayFile) && !errors.Is(err, ErrLocked) && strings.Contains(err.Error(), "/l/notes is in the way"), err)
 
 		assert.Equal(t, nil, errorOf(s.Semaphore(ctx, "/held", 3)))
 		setFile(t, s.client, "/held/notes", "")
 		err = errorOf(s.TrySemaphore(ctx, "/held", 3))
-		assert.T(t, errors.Is(err, ErrLocked) && strings.Contains(err.Error(), "/held/notes is in the way"), err)
+		assert.T(t, errors.Is(err, ErrStrayFile) && strings.Contains(err.Error(), "/held/notes is in the way"), err)
 	})
 }
 

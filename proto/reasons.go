@@ -52,6 +52,9 @@ const (
 // holders. Only HTTP has it.
 const ReasonHoldersDiffer Reason = "HOLDERS_DIFFER"
 
+// ReasonStrayFile is the reason of OTHER for a lock that is blocked by a file of no contender. Only HTTP has it.
+const ReasonStrayFile Reason = "STRAY_FILE"
+
 // ReasonSecretsDiffer is the reason of OTHER for a PEER request, if two nodes share no secret.
 const ReasonSecretsDiffer Reason = "SECRETS_DIFFER"
 

@@ -38,7 +38,8 @@ func TestSemaphoreNamesObstacle(t *testing.T) {
 	w.set(ctl.Sessions+"/e", "")
 
 	tried := call(t, "POST", url+"/v1/locks/l?session=e&holders=3", "")
-	assert.T(t, tried.status == 423 && strings.Contains(tried.body, "/l/notes is in the way"), tried.body)
+	assert.T(t, tried.status == 409 && strings.Contains(tried.body, "/l/notes is in the way"), tried.body)
+	assert.T(t, strings.Contains(tried.body, `"STRAY_FILE"`), tried.body)
 	waiting := call(t, "POST", url+"/v1/locks/l?session=d&holders=3&wait=50", "", "Prefer", answerAtOnce)
 	assert.T(t, strings.Contains(waiting.body, `"obstacle":"/l/notes"`), waiting.body)
 }

@@ -247,7 +247,7 @@ func checkLimit(v store.View, lock string, own ctl.Place) (head ctl.Place, err e
 	if !ok || head.Limit == own.Limit || head.Token >= own.Token {
 		return head, nil
 	}
-	if _, link := v.Stat(ctl.Links + head.Path); link <= 0 {
+	if link, _ := v.Get(ctl.Links + head.Path); ctl.IsStray(head.Path, string(link)) {
 		return head, nil // A file without a session is not a contender: see findObstacle.
 	}
 	return head, api.WithReason(proto.ReasonHoldersDiffer, &api.Problem{
@@ -357,8 +357,8 @@ func (rq *request) meetsOtherCampaign(v store.View, file string, value []byte) b
 }
 
 // findObstacle returns the path of a file that blocks the waiter at the place own, or "". Such a file is
-// ahead of the waiter, is among the first own.Limit files of the queue, and has neither a session nor a
-// TTL, so it never expires. Files that the sender may not read are skipped.
+// ahead of the waiter, is among the first own.Limit files of the queue, and is no contender's: see
+// ctl.IsStray. Files that the sender may not read are skipped.
 func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string {
 	var first []string
 	v.Oldest(lock, func(path string, rev int64) bool {
@@ -368,7 +368,7 @@ func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string
 		return rev < own.Token && len(first) < own.Limit
 	})
 	for _, path := range first {
-		if _, link := v.Stat(ctl.Links + path); link <= 0 && rq.may(rights.Read, path) {
+		if link, _ := v.Get(ctl.Links + path); ctl.IsStray(path, string(link)) && rq.may(rights.Read, path) {
 			return path
 		}
 	}
@@ -378,7 +378,9 @@ func (rq *request) findObstacle(v store.View, lock string, own ctl.Place) string
 // whyLocked returns the error for a lock that is not free.
 func (rq *request) whyLocked(v store.View, lock string, own ctl.Place) error {
 	if file := rq.findObstacle(v, lock, own); file != "" {
-		return otherError(http.StatusLocked, ctl.ObstacleText(file))
+		return api.WithReason(proto.ReasonStrayFile, &api.Problem{
+			Code: proto.Response_OTHER, Detail: ctl.ObstacleText(file), Status: http.StatusConflict,
+		})
 	}
 	return errLocked
 }

@@ -87,6 +87,14 @@ func LockByName(file string) string {
 	return ""
 }
 
+// IsStray reports whether a file in a lock's directory is there by mistake, so that no program holds the lock
+// through it. link is the value of its file in Links, or "". The entry of a revoked session has a TTL instead of
+// a session, but is not stray, because its holder may still run.
+func IsStray(file, link string) bool {
+	_, hasTTL := ParseLifetime(link)
+	return link == "" || hasTTL && LockByName(file) == ""
+}
+
 // ObstacleText says that a file without a session blocks the lock in whose directory it is.
 func ObstacleText(file string) string {
 	return file + " is in the way: a lock or an election needs a directory of its own"

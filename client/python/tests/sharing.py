@@ -327,7 +327,11 @@ def check_warnings(db: doozer.Client, keep: Callable) -> None:
     db.set(DIR + "/report/schedule", "")
     session = keep(db.session())
     for timeout in (0, 1.9):
-        assert "/report/schedule is in the way" in failure(doozer.Locked, session.lock, DIR + "/report", timeout)
+        try:
+            session.lock(DIR + "/report", timeout)
+            raise AssertionError("a stray file does not block the lock")
+        except doozer.DoozerError as why:
+            assert "/report/schedule is in the way" in str(why) and why.reason == "STRAY_FILE" and not isinstance(why, doozer.Locked)
     keep(db.register(DIR, "server", "", doozer.HealthCheck(lambda: True, timeout=60)))
     until(lambda: all(text in str(warnings) for text in ("schedule is in the way", "positional argument")))
 

@@ -485,7 +485,7 @@ export class Session<C extends Requester = WholeClient> extends Closable {
     let wait = Math.floor(Math.max(0, Math.min(choice.pollTime, (end - performance.now()) / 1000)));
     let hasEarlierPlace = this[doubts].has(path) && !claim.isSent;
     // A silent node would look like a busy lock, so the first answer is due at once.
-    for (let cut = Infinity, detail = taken, joins = wait > 0 && this.client.nodes.takesClaims; ; ) {
+    for (let cut = Infinity, detail = taken, isStray = false, joins = wait > 0 && this.client.nodes.takesClaims; ; ) {
       this.checkOpen();
       stop.throwIfAborted();
       const begun = performance.now();
@@ -503,7 +503,8 @@ export class Session<C extends Requester = WholeClient> extends Closable {
         if (told.held) return told.token; // otherwise the session has a place in the queue, or the lock is not on disk yet
         const before = detail;
         detail = told.obstacle ? `${told.obstacle} is in the way: a lock or an election needs a directory of its own` : taken;
-        if (told.obstacle && detail !== before) console.warn(`doozer: ${detail}`);
+        isStray = Boolean(told.obstacle);
+        if (isStray && detail !== before) console.warn(`doozer: ${detail}`);
         if (isPrompt && performance.now() < Math.min(begun + 1000, end + overrun - 1000 * wait)) continue;
       } catch (why) {
         if (why instanceof Unavailable || why instanceof OutcomeUnknown) {
@@ -511,7 +512,7 @@ export class Session<C extends Requester = WholeClient> extends Closable {
         } else if (why instanceof Mismatch) {
           hasEarlierPlace = true; // it has the value of another campaign, or another number of holders
         } else if (why instanceof Locked) {
-          detail = why.detail;
+          [detail, isStray] = [why.detail, false];
         } else {
           const loss = await this.lossOr(why);
           if (!(loss instanceof NotFound)) throw loss; // otherwise another program has deleted the place in the queue
@@ -519,7 +520,7 @@ export class Session<C extends Requester = WholeClient> extends Closable {
         }
       }
       const left = end - performance.now();
-      if (left <= 0) throw outage ?? new Locked(detail, "OTHER", 423);
+      if (left <= 0) throw outage ?? (isStray ? new DoozerError(detail, "OTHER", 409, "STRAY_FILE") : new Locked(detail, "OTHER", 423));
       if (wait > 0 && performance.now() - begun < pause) await sleep(Math.min(pause, left / 2), stop);
       wait = Math.max(1, Math.floor(Math.min(choice.pollTime, (left + overrun) / 1000)));
       cut = left >= 1000 ? Infinity : left + (left + overrun > 1000 ? overrun : 0);

@@ -277,7 +277,7 @@ async function checkLockInFleet(db, keep, carried) {
 async function checkWarnings(db, keep) {
   await db.set(`${dir}/report/schedule`, "");
   const session = keep(await db.session());
-  for (const timeout of [0, 1900]) await assert.rejects(session.lock(`${dir}/report`, timeout), /report\/schedule is in the way/);
+  for (const timeout of [0, 1900]) await assert.rejects(session.lock(`${dir}/report`, timeout), { name: "DoozerError", reason: "STRAY_FILE", message: /report\/schedule is in the way/ });
   keep(await db.register(dir, "server", "", { run: async () => false }));
   for (const text of ["schedule is in the way", "returned false"]) await until(text, () => warnings.join().includes(text));
 }

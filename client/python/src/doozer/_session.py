@@ -72,6 +72,15 @@ def _why_locked(told: dict[str, Any]) -> str:
     return f"{told['obstacle']} is in the way: a lock or an election needs a directory of its own" if "obstacle" in told else TAKEN
 
 
+def _lock_error(detail: str, is_stray: bool) -> DoozerError:
+    """Return the error of a wait that has run out. It is Locked only if another session has the lock."""
+    if not is_stray:
+        return Locked(detail, status=423)
+    error = DoozerError(detail, status=409)
+    error.reason = "STRAY_FILE"
+    return error
+
+
 class _Doubt(NamedTuple):
     """A place that the session may have in a queue: a node may still carry out an unanswered request, or has denied the look for it."""
 
@@ -494,7 +503,7 @@ class BaseSession:
         """Wait for the lock in the cluster's queue, and return the token."""
         choice, checked_at = self.client._nodes.choice, _now()
         wait = int(max(0.0, min(choice.poll_time, end - _now())))  # the cluster counts whole seconds, so a request for the rest has to end early
-        cut, detail = inf, TAKEN
+        cut, detail, is_stray = inf, TAKEN, False
         joins = wait > 0 and self.client._nodes.takes_claims  # a silent node would look like a busy lock, so the first answer is due at once
         has_earlier_place = path in self._doubts and not claim.is_sent
         while True:
@@ -502,7 +511,7 @@ class BaseSession:
             headers, joins = AT_ONCE if joins else None, False
             begun = _now()
             checked_at = begun if headers else checked_at
-            why: DoozerError = Locked(detail, status=423)
+            why = _lock_error(detail, is_stray)
             try:
                 if has_earlier_place:
                     await self._drop_earlier_place(path)
@@ -516,7 +525,8 @@ class BaseSession:
                 before, detail = detail, _why_locked(told)
                 if detail not in (before, TAKEN):
                     log.warning("%s", detail)
-                why = Locked(detail, status=423)
+                is_stray = "obstacle" in told
+                why = _lock_error(detail, is_stray)
                 if headers and _now() < min(begun + 1, end + OVERRUN - wait) and not attempts.abandoned.is_set:
                     continue
             except NotFound as lost:
@@ -526,7 +536,7 @@ class BaseSession:
             except Mismatch:  # the place has the value of another campaign, or another number of holders
                 has_earlier_place = True
             except Locked as refusal:
-                why, detail = refusal, refusal.detail
+                why, detail, is_stray = refusal, refusal.detail, False
             except OUTAGES as problem:
                 if cut == inf:
                     why = problem

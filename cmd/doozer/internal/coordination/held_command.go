@@ -10,7 +10,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 )
 
 // heldCommand is a command that runs only while something is held in the cluster, such as a session
@@ -186,21 +185,9 @@ func (h *heldCommand) runLocked(ctx context.Context, c contender, run func(*held
 
 	switch err = subcmd.NameRequest(h.inv.Verb.Name+" "+dir, err); {
 	case errors.Is(err, client.ErrLocked):
-		if elects {
-			err = fmt.Errorf("elect %s: another process is the leader", dir)
-		}
-		// Name a stray file that blocks the queue. For an election or a semaphore, the client's error may
-		// not name it, since the client does not look behind the waiters of a semaphore.
-		if elects || c.holders > 1 {
-			if file, expires := findOtherFile(ctx, h.inv, dir); expires {
-				err = fmt.Errorf("%s %s: %s is in the way until it expires", h.inv.Verb.Name, dir, file)
-			} else if file != "" {
-				err = fmt.Errorf("%s %s: %s", h.inv.Verb.Name, dir, ctl.ObstacleText(file))
-			}
-		}
 		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: err}
 	// Exit with a usage error, so that a script does not mistake this for a busy lock or an outage.
-	case errors.Is(err, client.ErrHoldersDiffer):
+	case errors.Is(err, client.ErrHoldersDiffer), errors.Is(err, client.ErrStrayFile):
 		return subcmd.ExitError{Status: cli.ExitUsage, Err: err}
 	case errors.Is(err, client.ErrNotDir):
 		return fmt.Errorf("%w: the path has a file where a directory is needed", err)

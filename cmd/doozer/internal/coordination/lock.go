@@ -42,7 +42,7 @@ transaction can check the lock:
   lock passes on after lease + grace, by default 16 to 17 s, so commands do not
   overlap. See "doozer help doc/sessions.md#lock-failover".
 - Exit status 75: the lock was lost, and the command was stopped. With -n, 76:
-  another process has the lock; 127: no quorum.
+  another process has the lock; 64: a stray file blocks it; 127: no quorum.
 - For a cron job on one of several machines, see
   "doozer help doc/guide-election.md#a-cron-job".
 - See also "doozer help commands".
@@ -59,7 +59,7 @@ const otherFileReported = 2 * time.Second
 func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	later := time.AfterFunc(otherFileReported, func() {
-		if file, expires := findOtherFile(ctx, inv, dir); expires {
+		if file, link, _ := findOtherFile(ctx, inv, dir); link != "" {
 			inv.Report("waiting until %s expires", file)
 		} else if file != "" {
 			inv.Report("waiting until %s is deleted: a lock or an election needs a directory of its own", file)
@@ -71,28 +71,26 @@ func explainWait(ctx context.Context, inv *subcmd.Invocation, dir string) (stop 
 	}
 }
 
-// findOtherFile returns a file in a directory that belongs to no session, or "". expires reports whether the
-// file has a TTL, as the place of a revoked session has.
-func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) (file string, expires bool) {
-	for f, err := range inv.Client.Walk(ctx, dir+"/*") {
-		if err != nil {
-			return "", false
-		}
-		if ctl.NewPlace(f.Path, f.Value, f.Rev).Limit > 1 { // a place in a semaphore is no stray file
-			continue
-		}
-		link, rev, err := inv.Client.Get(ctx, ctl.Links+f.Path)
-		_, hasTTL := ctl.ParseLifetime(string(link))
-		if err != nil || rev != client.Missing && !hasTTL {
-			continue
-		}
-		// Read the file again: its entry in ctl.Links, which names its session, may be missing only
-		// because both were just deleted.
-		if _, rev, err := inv.Client.Get(ctx, f.Path); err == nil && rev == f.Rev {
-			return f.Path, hasTTL
+// findOtherFile returns the oldest file in a directory that belongs to no session, or "". link is its TTL, as
+// ctl.Links has it, or "".
+func findOtherFile(ctx context.Context, inv *subcmd.Invocation, dir string) (file, link string, _ error) {
+	results := inv.Client.ReadAll(ctx, []client.Read{
+		{Search: client.Search{Glob: dir + "/*", NoValues: true}}, {Search: client.Search{Glob: ctl.Links + dir + "/*"}},
+	})
+	if err := cmp.Or(results[0].Err, results[1].Err); err != nil {
+		return "", "", err
+	}
+	links := make(map[string]string)
+	for _, f := range results[1].Files {
+		links[ctl.Linked(f.Path)] = string(f.Value)
+	}
+	var oldest client.File
+	for _, f := range results[0].Files {
+		if ctl.SessionOfLink(links[f.Path]) == "" && (oldest.Path == "" || f.Rev < oldest.Rev) {
+			oldest = f
 		}
 	}
-	return "", false
+	return oldest.Path, links[oldest.Path], nil
 }
 
 func setupLocking(fs *flag.FlagSet) subcmd.Action {
@@ -136,22 +134,38 @@ func withLock(ctx context.Context, inv *subcmd.Invocation, c contender, run func
 	return withSession(ctx, inv, c.waits, func(h *heldCommand) error { return h.runLocked(ctx, c, run) })
 }
 
-// campaign makes a session the leader. If wait is false, it returns client.ErrLocked if there is another
-// leader, if a file without a session is in the way, or if another candidate was faster.
+// errOtherLeader ends "elect -n" if it cannot win at once.
+var errOtherLeader = subcmd.ExitError{Status: subcmd.ExitLocked, Err: errors.New("another process is the leader")}
+
+// checkNoLeader returns an error unless a new candidate would win the election in dir at once.
+func checkNoLeader(ctx context.Context, inv *subcmd.Invocation, dir string) error {
+	switch now, err := inv.Client.Election(dir).Leader(ctx); {
+	case err != nil:
+		return err
+	case ctl.NewPlace(now.Path, now.Value, now.Token).Limit > 1:
+		return client.ErrHoldersDiffer
+	case now.Token != 0:
+		return errOtherLeader
+	}
+	switch file, link, err := findOtherFile(ctx, inv, dir); {
+	case err != nil || file == "":
+		return err
+	case ctl.IsStray(file, link):
+		return subcmd.ExitError{Status: cli.ExitUsage, Err: errors.New(ctl.ObstacleText(file))}
+	default:
+		return subcmd.ExitError{Status: subcmd.ExitLocked, Err: fmt.Errorf("%s is in the way until it expires", file)}
+	}
+}
+
+// campaign makes a session the leader. If wait is false, it fails as checkNoLeader does, also if another
+// candidate was faster.
 func campaign(
 	ctx context.Context, inv *subcmd.Invocation, s *client.Session, dir, value string, wait bool,
 ) (*client.Lock, error) {
 	e := inv.Client.Election(dir)
 	if !wait {
-		now, err := e.Leader(ctx)
-		if err == nil && ctl.NewPlace(now.Path, now.Value, now.Token).Limit > 1 {
-			return nil, client.ErrHoldersDiffer
-		}
-		if err != nil || now.Token != 0 {
-			return nil, cmp.Or(err, client.ErrLocked)
-		}
-		if other, _ := findOtherFile(ctx, inv, dir); other != "" {
-			return nil, client.ErrLocked
+		if err := checkNoLeader(ctx, inv, dir); err != nil {
+			return nil, fmt.Errorf("elect %s: %w", dir, err)
 		}
 		var stop context.CancelCauseFunc
 		ctx, stop = context.WithCancelCause(ctx)
@@ -170,7 +184,7 @@ func campaign(
 	case err == nil:
 		return l.Lock, nil
 	case context.Cause(ctx) == client.ErrLocked:
-		return nil, client.ErrLocked
+		return nil, fmt.Errorf("elect %s: %w", dir, errOtherLeader)
 	}
 	return nil, err
 }

@@ -27,6 +27,8 @@ import (
 // entries record that. A session without that record may belong to a client that never says so. A write of its
 // own user then counts as the holder's, unless it has Request_RUNS.
 //
+// With Request_STOPPED, the deletion of a session that was revoked before deletes the entries that it has left.
+//
 // A waiter's entry is an ordinary file. So a waiter gets no time if its turn comes between the plan and the write.
 
 // ErrLockHeld refuses a write that would take a lock from a holder which may still run.
@@ -115,7 +117,7 @@ func (w *Write) isOtherThanHolder(f *store.File) bool {
 // holdersNeedSync reports whether the write could take a lock from another program, in v or in a later state.
 func (w *Write) holdersNeedSync(v store.View, steps []store.Step) bool {
 	if !w.mayTakeLocks(steps) {
-		return false
+		return len(w.stoppedSessions(steps)) > 0
 	}
 	for i := range steps {
 		s := &steps[i]
@@ -195,7 +197,7 @@ func (w *Write) heldByOther(v store.View, file string, s *store.Step) (otherEntr
 // so.
 func (w *Write) planHolders(v store.View, steps []store.Step) (added []store.Step, wait time.Duration, err error) {
 	if !w.mayTakeLocks(steps) {
-		return nil, 0, nil
+		return w.planStopped(v, steps), 0, nil
 	}
 	indexOf := func(kind store.StepKind, file string) int {
 		return slices.IndexFunc(steps, func(s store.Step) bool { return s.Kind == kind && s.Path == file })

@@ -129,6 +129,17 @@ func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 		"lease of another user":       {writes: []write{only(step{"set", ctl.Links + file, -1, "for 1h0m0s"}).ofUser()}, want: "PERMISSION_DENIED", state: kept},
 		"own session":                 {writes: []write{only(del(file)).from(self)}, want: "ok", state: free},
 		"session now":                 {writes: []write{only(del(file)).from(proto.Request_STOPPED)}, want: "ok", state: free},
+		"session, then now":           {writes: []write{only(del(file)), only(del(file)).from(proto.Request_STOPPED)}, want: "ok", state: free},
+		"session, then now with a TTL": {
+			writes: []write{
+				only(del(file)), only(step{"set", ctl.Links + entry, -1, "for 1h0m0s"}).from(self),
+				only(del(file)).from(proto.Request_STOPPED),
+			}, want: "ok", state: free,
+		},
+		"session, then another now": {
+			writes: []write{only(del(file)), only(del(ctl.Sessions + "/XXXXXXXXXXXXXXXXXXXXXXXXXX")).from(proto.Request_STOPPED)},
+			want:   "ok", state: revoked,
+		},
 
 		"entry":                     {writes: []write{only(del(entry))}, want: waits, state: revoked},
 		"entry by another user":     {writes: []write{only(del(entry)).ofUser()}, want: waits, state: revoked},

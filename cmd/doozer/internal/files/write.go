@@ -6,7 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"strings"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -142,15 +141,19 @@ var RmVerb = subcmd.Verb{
 }
 
 func removeFile(ctx context.Context, inv *subcmd.Invocation, args []string) error {
+	path := args[0]
+	if err := refuseSessionName(ctx, inv, path); err != nil {
+		return err
+	}
 	if !inv.Force {
-		switch _, rev, err := inv.Client.Stat(ctx, args[0]); {
+		switch _, rev, err := inv.Client.Stat(ctx, path); {
 		case err != nil:
 			return err
-		case rev == client.Missing:
-			return fmt.Errorf("rm %s: %w", args[0], client.ErrNoEnt)
+		case rev == client.Missing && !(inv.Now && hasLeftLocks(ctx, inv.Client, path)):
+			return fmt.Errorf("rm %s: %w", path, client.ErrNoEnt)
 		}
 	}
-	return deleteFile(ctx, inv, args[0], client.Clobber)
+	return deleteFile(ctx, inv, path, client.Clobber)
 }
 
 // deleteFile deletes a file, and says when the locks pass on that it has taken.
@@ -160,43 +163,27 @@ func deleteFile(ctx context.Context, inv *subcmd.Invocation, path string, rev in
 	}
 	err := inv.Writer().Del(ctx, path, rev)
 	if errors.Is(err, client.ErrIsDir) {
-		return fmt.Errorf("%w: deldir deletes a directory", err)
+		return adviseOnDirectory(ctx, inv.Client, path, err)
 	}
 	inv.ReportLockWait([]string{path})
 	return err
 }
 
-// endSession deletes the file of a session. With -now it also frees the locks of a session that has ended before.
-func endSession(ctx context.Context, inv *subcmd.Invocation, file string, rev int64) error {
-	entries, err := readEntries(ctx, inv.Client, strings.TrimPrefix(file, ctl.Sessions+"/"))
-	if err != nil {
+// adviseOnDirectory adds advice to err, the refusal to delete the directory dir as a file. It names deldir only
+// if that command accepts the directory.
+func adviseOnDirectory(ctx context.Context, c *client.Client, dir string, err error) error {
+	if dir == "/" || ctl.Contains(dir) {
 		return err
 	}
-	for range subcmd.Attempts { // the deletion fails if the session sets its lock-delay at that moment
-		if err = inv.Writer().Del(ctx, file, rev); rev != client.Clobber || !errors.Is(err, client.ErrRevMismatch) {
-			break
+	for link, walkErr := range c.Walk(ctx, ctl.Links+dir+"/**") {
+		if walkErr != nil {
+			return err
+		}
+		if ctl.LockByName(link.Path) != "" {
+			return fmt.Errorf("%w, with a lock that is in use: see doozer locks %s", err, subcmd.QuotedWord(dir))
 		}
 	}
-	inv.ReportLockWait(entries)
-	for i := 0; err == nil && inv.Now && i < len(entries); i++ {
-		err = inv.Writer().Del(ctx, entries[i], client.Clobber)
-	}
-	return err
-}
-
-// readEntries returns the files of a session in the queues of locks, as far as the user may read them. The link
-// of such a file names the session, or has a TTL while its holder has time to stop.
-func readEntries(ctx context.Context, c *client.Client, session string) (entries []string, _ error) {
-	for link, err := range c.Walk(ctx, ctl.Links+"/**") {
-		if err != nil {
-			return nil, err
-		}
-		_, hasTTL := ctl.ParseLifetime(string(link.Value))
-		if file := ctl.Linked(link.Path); ctl.LockOf(file, session) != "" && (hasTTL || string(link.Value) == session) {
-			entries = append(entries, file)
-		}
-	}
-	return entries, nil
+	return fmt.Errorf("%w: deldir deletes a directory", err)
 }
 
 // TouchVerb is "doozer touch".

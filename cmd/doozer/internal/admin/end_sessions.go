@@ -37,8 +37,8 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
 
 - A lock passes on once its holder has had time to stop: see
   "doozer help doc/sessions.md#end-a-session".
-- -unused spares a session that gets a file while the command runs. Exit status
-  5: the tree changes too often to ensure that.
+- -unused spares a session that gets a file while the command runs. To ensure
+  that, it needs a moment without other writes, and tries until it finds one.
 - For clients without a user, give their address, as "doozer status" prints it.
 - The user may have been removed.
 - Sessions that begin after the list was read stay.

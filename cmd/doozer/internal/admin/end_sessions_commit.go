@@ -25,9 +25,9 @@ type ending struct {
 const (
 	// endedAtOnce is how many sessions end in one transaction. Each takes two steps, and the node adds one.
 	endedAtOnce = client.MostSteps / 4
-	// maxConflicts is how many transactions in a row may fail because of other writes, before the command
-	// gives up.
-	maxConflicts = 1000
+	// reportedConflicts is how many transactions in a row fail because of other writes, before the command
+	// says why it takes long.
+	reportedConflicts = 1000
 )
 
 // carryOut ends the sessions, and waits until the cluster has deleted their files.
@@ -36,8 +36,9 @@ func (e *ending) carryOut(ctx context.Context, inv *subcmd.Invocation) error {
 		ctx = client.WithHolder(ctx, client.HolderStopped)
 	}
 	for todo, conflicts := slices.Sorted(maps.Keys(e.plan)), 0; len(todo) > 0; {
-		if conflicts == maxConflicts {
-			return subcmd.Mismatchf("the tree changes too often: pause its busiest writer, or leave out -unused")
+		if conflicts == reportedConflicts && e.onlyUnused {
+			inv.Report("other writes have come first %d times; trying again. "+
+				"To finish sooner, pause the busiest writer, or leave out -unused", conflicts)
 		}
 		if e.onlyUnused {
 			if err := e.readNewFiles(ctx, inv); err != nil {

@@ -18,6 +18,7 @@ import (
 type accounts struct {
 	users, roles []string
 	hidden       bool // the source requires a login, and refuses to list its users
+	isOpen       bool // the source says that it demands no login, so its users protect nothing
 }
 
 // maxNamed is how many users or roles a warning names.
@@ -42,10 +43,10 @@ func (a accounts) warning() string {
 	return "the import does not copy etcd's " + strings.Join(left, " and ") + `. Create them with "doozer user add"`
 }
 
-// checkProtection refuses to copy keys that have users in the source to a cluster in which everyone can
+// checkProtection refuses to copy keys that need a login in the source to a cluster in which everyone can
 // read them.
 func (im *importer) checkProtection(ctx context.Context, source accounts) error {
-	if im.cfg.Public || !source.hidden && len(source.users) == 0 {
+	if im.cfg.Public || source.isOpen || !source.hidden && len(source.users) == 0 {
 		return nil
 	}
 	isOpen, err := im.cfg.IsOpen(ctx)
@@ -83,11 +84,19 @@ func (e *RunningEtcd) accounts(ctx context.Context) (accounts, error) {
 	if err != nil {
 		return accounts{}, fmt.Errorf("read etcd's roles: %w", err)
 	}
-	return accounts{users: users.Users, roles: roles.Roles}, nil
+	found := accounts{users: users.Users, roles: roles.Roles}
+	if len(found.users) > 0 {
+		_, err = e.Authenticate(ctx, e.Client.Username, e.Client.Password) // etcd before 3.5 has no AuthStatus
+		found.isOpen = errors.Is(err, rpctypes.ErrAuthNotEnabled)
+	}
+	return found, nil
 }
 
 func (s *SnapshotFile) accounts(context.Context) (accounts, error) {
-	return accounts{users: s.namesIn("authUsers"), roles: s.namesIn("authRoles")}, nil
+	// etcd writes the key authEnabled when authentication is first turned on.
+	auth := s.tx.Bucket([]byte("auth"))
+	isOpen := auth != nil && string(auth.Get([]byte("authEnabled"))) != "\x01"
+	return accounts{users: s.namesIn("authUsers"), roles: s.namesIn("authRoles"), isOpen: isOpen}, nil
 }
 
 // namesIn returns the names of all entries in a bucket, which may be missing.

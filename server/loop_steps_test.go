@@ -33,6 +33,10 @@ func TestLongFieldsAreRefused(t *testing.T) {
 		c.send(q)
 		c.expect("flags 3 " + want)
 	}
+
+	longest := long[:4096]
+	c.send(a(walk).path("/d/*").page(longest, longest, "", proto.Page_COUNT))
+	c.expect("flags 3 rev 0 len 0")
 }
 
 // A user's rules can take long for a small request. A worker then answers it.

@@ -58,7 +58,7 @@ func runNode(ctx context.Context, opt *options, log *slog.Logger) error {
 	if err := opt.permitNewCluster(); err != nil {
 		return err
 	}
-	if err := begun.awaitSnapshotTime(ctx, opt, log); err != nil {
+	if err := begun.awaitSnapshotTime(ctx, opt, log); err != nil || begun.head != nil && ctx.Err() != nil {
 		return err
 	}
 	if err := opt.checkNewVolume(); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -11,8 +12,27 @@ import (
 // A restored cluster takes its first revision from the clock. A clock that is before the snapshot's time could
 // give a revision that the old cluster has used since, so a restore never begins before that time.
 
-// chooseRestoreRev sets the first revision of the restored cluster, as of now.
+// clockTimeout is the longest time that a restore waits for the time of its snapshot. A restore has to exit, and
+// waiting does not repair a wrong clock.
+const clockTimeout = time.Minute
+
+// timeUntilSnapshot returns how long the clock takes to reach the time of the snapshot to restore. It returns 0
+// without a snapshot, and with -restore-above, by which the operator vouches for the revision.
+func (p *prepared) timeUntilSnapshot(opt *options) time.Duration {
+	if p.head == nil || opt.restoreAbove > 0 {
+		return 0
+	}
+	return max(0, time.Until(time.Unix(0, p.head.LastTime)))
+}
+
+// chooseRestoreRev sets the first revision of the restored cluster, as of now. It returns an error if the wait
+// for the snapshot's time would time out.
 func (p *prepared) chooseRestoreRev(opt *options) error {
+	if ahead := p.timeUntilSnapshot(opt); ahead > clockTimeout {
+		return fmt.Errorf("the snapshot is %v newer than this machine's clock, so revisions and fencing tokens could "+
+			"repeat: set the clock, or add -restore-above (doozer help doc/recover-rare.md#revisions-ahead-of-the-clock)",
+			ahead.Round(time.Second))
+	}
 	rev, err := p.head.RestoreRev(time.Now())
 	if err != nil {
 		return err
@@ -21,21 +41,17 @@ func (p *prepared) chooseRestoreRev(opt *options) error {
 	return p.cfg.Check()
 }
 
-// awaitSnapshotTime waits until the clock has reached the time of the snapshot to restore, if there is one. With
-// -restore-above, the operator has vouched for the revision.
+// awaitSnapshotTime waits until the clock has reached the time of the snapshot to restore, or ctx ends.
 func (p *prepared) awaitSnapshotTime(ctx context.Context, opt *options, log *slog.Logger) error {
-	if p.head == nil || opt.restoreAbove > 0 {
-		return nil
-	}
-	saved := time.Unix(0, p.head.LastTime)
-	if ahead := time.Until(saved); ahead > 0 {
-		log.Warn("the restore waits, because the snapshot is newer than this machine's clock: set the clock, or add "+
-			"-restore-above (doozer help doc/recover-rare.md#revisions-ahead-of-the-clock)", "by", ahead.Round(time.Millisecond).String())
-	}
-	for time.Now().Before(saved) { // poll, because the operator may set the clock
-		if !wait.Sleep(ctx, readyPollInterval) {
-			return ctx.Err()
+	for ahead := p.timeUntilSnapshot(opt); ahead > 0; ahead = p.timeUntilSnapshot(opt) {
+		log.Warn("the restore waits, because the snapshot is newer than this machine's clock",
+			"by", ahead.Round(time.Millisecond).String())
+		if !wait.Sleep(ctx, ahead) {
+			return nil
+		}
+		if err := p.chooseRestoreRev(opt); err != nil {
+			return err
 		}
 	}
-	return p.chooseRestoreRev(opt)
+	return nil
 }

@@ -132,7 +132,7 @@ func TestRestoreAbove(t *testing.T) {
 func TestRestoreWaitsForTheSnapshotsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
-		at := time.Now().Add(time.Hour)
+		at := time.Now().Add(clockTimeout)
 		opt := &options{peer: peer.Config{Addr: "127.0.0.1:0"}, restore: saved(t, at)}
 		p := &prepared{cfg: opt.peer}
 		defer p.close()
@@ -140,12 +140,23 @@ func TestRestoreWaitsForTheSnapshotsTime(t *testing.T) {
 		var said strings.Builder
 		log := slog.New(slog.NewTextHandler(&said, nil))
 
-		interrupted, stop := context.WithTimeout(t.Context(), time.Minute)
+		interrupted, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
-		assert.Equal(t, context.DeadlineExceeded, p.awaitSnapshotTime(interrupted, opt, log))
-		assert.T(t, strings.Contains(said.String(), "set the clock, or add -restore-above"), said.String())
+		assert.Equal(t, nil, p.awaitSnapshotTime(interrupted, opt, log))
+		assert.Equal(t, clockTimeout-time.Second, time.Until(at))
+		assert.T(t, strings.Contains(said.String(), "the restore waits"), said.String())
 
 		assert.Equal(t, nil, p.awaitSnapshotTime(t.Context(), opt, log))
 		assert.T(t, p.cfg.Restore.Rev >= store.FirstRev(at), p.cfg.Restore.Rev)
 	})
+}
+
+// A restore does not wait for a wrong clock, and -check finds that too.
+func TestRestoreRefusesSnapshotOfTheFuture(t *testing.T) {
+	path := saved(t, time.Now().AddDate(3, 0, 0))
+	for _, mode := range []string{"", "-check"} {
+		status, out := exit(t, strings.Fields(mode+" -l 127.0.0.1:0 -w false -restore "+path)...)
+		assert.Equal(t, 1, status, mode, out)
+		assert.T(t, strings.Contains(out, "set the clock, or add -restore-above"), mode, out)
+	}
 }

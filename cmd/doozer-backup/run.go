@@ -100,7 +100,7 @@ func (cfg *runConfig) addRunFlags(fs *flag.FlagSet) {
 	fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
 	fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
 	fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
-	fs.Var(&cfg.keepSize, "keep-size", "retain at most this `size`, with a unit, as in 10GB; 0: unlimited")
+	fs.Var(&cfg.keepSize, "keep-size", "retain at most this `size`, as in 10GB; below 50kB it needs a unit; 0: unlimited")
 	fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
 	fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
 	fs.StringVar(&cfg.report, "report", "",
@@ -152,10 +152,10 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 		return err
 	}
 	if err := cfg.keepSize.checkUnit(); err != nil {
-		if !cfg.member {
+		if !cfg.member && cfg.keepSize.Size < minPlainSize { // a node needs its journal in any case
 			return err
 		}
-		e.warn("%v", err) // a node needs its journal in any case
+		e.warn("%v", err)
 	}
 	if onlyChecks {
 		return cfg.checkListen()
@@ -297,8 +297,12 @@ func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 	cfg.newKeep = !given["keep-size"] && !given["keep-age"] && !given["keep-revs"]
 }
 
-// sizeFlag is the value of -keep-size. It needs a unit, because a number that was meant as gigabytes would
-// prune all history.
+// minPlainSize is the least -keep-size that a backup accepts without a unit, because a number that was meant as
+// gigabytes would prune all history. A larger number only gets a warning: systemd does not restart a backup
+// after a usage error, so a refusal would end a backup whose limit is right.
+const minPlainSize = 50_000
+
+// sizeFlag is the value of -keep-size, and records whether it has a unit.
 type sizeFlag struct {
 	quantity.Size
 	lacksUnit bool

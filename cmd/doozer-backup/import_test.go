@@ -107,13 +107,15 @@ func TestImportGivesUp(t *testing.T) {
 
 func TestImportExposesOnlyOnRequest(t *testing.T) {
 	snap := saveFiles(t, 2, func(i int) string { return []string{"/app/keys/tls", "/app/title"}[i] })
-	n, addr := serveWithUsers(t, map[string]string{"dev": "read /**\nnone /app/keys\nnone /safe/app/keys"})
+	const rules = "read /app/**\nread /old/**\nread /safe/**\nnone /app/keys\nnone /safe/app/keys"
+	n, addr := serveWithUsers(t, map[string]string{"dev": rules})
 	t.Setenv(secretenv.RWVariable, "write")
 	for _, c := range []struct {
 		flags         string
 		status, files int
 	}{
 		{"-to /old", 5, 0},
+		{"-to /unruled", 5, 0},
 		{"-to /old -glob /app/title", 0, 1},
 		{"-to /safe", 0, 1},
 		{"-to /", 0, 1},

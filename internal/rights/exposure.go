@@ -3,6 +3,7 @@ package rights
 import (
 	"fmt"
 	"iter"
+	"path"
 	"slices"
 	"strings"
 
@@ -18,10 +19,12 @@ import (
 
 // Exposure is the error for a copy or a move from a path that is shielded from User to one that is not.
 type Exposure struct {
-	User          string
-	Denial, Grant *Rule // at From, Denial overrides Grant
-	From, To      string
-	IsReadable    bool // the user may read To; otherwise only a further copy or move would show the file
+	User       string
+	Denial     *Rule  // the rule that shields From
+	Owner      string // the user or group that has Denial
+	From, To   string
+	Top        string // To, or the highest directory above it that gets only files of Denial
+	IsReadable bool   // the user may read To; otherwise only a further copy or move would show the file
 }
 
 func (e *Exposure) Error() string {
@@ -29,14 +32,24 @@ func (e *Exposure) Error() string {
 		return fmt.Sprintf("the user %s could read %s, although the rule %q forbids %s: first deny the new path too",
 			e.User, e.To, e.Denial, e.From)
 	}
+	// The denial comes first, so that the grant never allows anything. Their globs must differ, or the
+	// second command would replace the first rule.
+	denial, grant := e.Top, e.Top+"/**"
+	if e.Top == e.To {
+		denial, grant = e.To+"*", e.To
+	}
 	return fmt.Sprintf("the rule %q forbids %s to the user %s, and a later move from %s would not be checked: "+
-		"first give the new path rules like %q and then %[1]q", e.Denial, e.From, e.User, e.To, e.Grant)
+		`first shield the new path with "doozer user rule %s none %s" and then "doozer user rule -at 1 %[5]s read %[7]s"`,
+		e.Denial, e.From, e.User, e.To, e.Owner, quoteGlob(denial), quoteGlob(grant))
 }
+
+// quoteGlob returns a glob as one word for a shell.
+func quoteGlob(glob string) string { return "'" + strings.ReplaceAll(glob, "'", `'\''`) + "'" }
 
 // TextFor describes the exposure to a user, and how to keep the denial. Only an administrator learns the user
 // and the rules.
 func (e *Exposure) TextFor(u *User) string {
-	const advice = ": first have an administrator deny the new path in the same way"
+	const advice = ": first have an administrator shield the new path"
 	switch {
 	case u.IsAdmin():
 		return e.Error()
@@ -69,13 +82,10 @@ func FindExposure(users []*User, root string, files iter.Seq2[string, string]) *
 		checked[key] = true
 
 		for from, to := range files {
-			denial, grant := shieldOf(atSource, from)
-			if denial == nil {
-				continue
-			}
-			if kept, _ := shieldOf(atTarget, to); kept == nil {
+			if denial := shieldOf(atSource, from); denial != nil && shieldOf(atTarget, to) == nil {
+				owner, _ := u.FindRule(denial)
 				isReadable, _ := u.May(Read, to)
-				return &Exposure{u.Name, denial, grant, from, to, isReadable}
+				return &Exposure{u.Name, denial, owner.Name, from, to, topOf(denial, root, from, to), isReadable}
 			}
 		}
 	}
@@ -84,24 +94,33 @@ func FindExposure(users []*User, root string, files iter.Seq2[string, string]) *
 
 func isDenial(r *Rule) bool { return r.Right == None }
 
-// shieldOf returns the denial that shields a path, and the rule that it overrides. Both are nil if the path is
-// not shielded. rules are in the order of precedence.
-func shieldOf(rules []*Rule, path string) (denial, grant *Rule) {
+// topOf returns Exposure.Top for a file that is copied or moved as a part of root.
+func topOf(denial *Rule, root, from, to string) string {
+	for from != root && path.Base(from) == path.Base(to) && path.Dir(to) != "/" {
+		dir := path.Dir(from)
+		if _, all := denial.Glob.Below(dir); !all && !denial.Covers(dir) {
+			break
+		}
+		from, to = dir, path.Dir(to)
+	}
+	return to
+}
+
+// shieldOf returns the denial that shields a path, or nil. rules are in the order of precedence.
+func shieldOf(rules []*Rule, path string) (denial *Rule) {
 	if ctl.Contains(path) { // no rule applies there
-		return nil, nil
+		return nil
 	}
 	for _, r := range rules {
 		switch {
 		case denial != nil && isDenial(r), !r.Covers(path):
 		case isDenial(r):
 			denial = r
-		case denial == nil:
-			return nil, nil
 		default:
-			return denial, r
+			return denial
 		}
 	}
-	return nil, nil
+	return nil
 }
 
 // rulesAt returns the rules that may cover root or a path below it, in the order of precedence.

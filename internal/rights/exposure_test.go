@@ -23,7 +23,9 @@ func TestFindExposure(t *testing.T) {
 		{keys, "/app/keys", "/app/keys/tls", "/app/secrets/tls", "could read /app/secrets/tls"},
 		{keys, "/app/keys/tls", "/app/keys/tls", "/app/tls", "deny the new path too"},
 		{keys, "/", "/app/keys/tls", "/app/copy/app/keys/tls", "could read"},
-		{keys, "/app", "/app/keys/tls", "/tmp/keys/tls", `rules like "read /app/**" and then "none /app/keys"`},
+		{keys, "/app", "/app/keys/tls", "/tmp/keys/tls", `none '/tmp/keys'" and then`},
+		{"read /app/**\nnone /app/keys/**", "/app/keys", "/app/keys/a/tls", "/vault/a/tls", `read '/vault/**'"`},
+		{keys, "/app/keys/tls", "/app/keys/tls", "/tmp/tls", `none '/tmp/tls*'" and then`},
 		{keys + "none /tmp", "/app", "/app/keys/tls", "/tmp/keys/tls", "a later move"},
 		{"none /**\n" + keys, "/app", "/app/keys/tls", "/tmp/keys/tls", "a later move"},
 

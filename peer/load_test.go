@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 )
 
@@ -86,5 +87,26 @@ func TestAuditLog(t *testing.T) {
 		for _, never := range []string{"treasure", userSecret, hashedSecret(), "/ctl/user/ann action=delete"} {
 			assert.T(t, !strings.Contains(log, never), never, log)
 		}
+	})
+}
+
+// A client that sends nothing still counts as a use of its secret, until it disconnects.
+func TestOpenUsesOfASecret(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := guardedCluster(t, 2)
+		admin := nodes[0].enter(t, "rw")
+		spare, err := rights.NewSecret("2", "another long secret of a user")
+		assert.Equal(t, nil, err)
+		c := nodes[1].enterAsUser(t, setUser(t, admin, "web", spare.String(), "read /app/**"))
+		setUser(t, admin, "web", spare.String(), "read /**") // a change of the user keeps the count
+		open := func() int64 {
+			list, err := admin.Clients(t.Context())
+			assert.Equal(t, nil, err)
+			assert.Equal(t, 1, len(list.Secrets))
+			return list.Secrets[0].Open
+		}
+		assert.Equal(t, int64(1), open())
+		c.Close()
+		poll.Until(t, "the secret has no connection", func() bool { return open() == 0 })
 	})
 }

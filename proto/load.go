@@ -17,6 +17,9 @@ type SecretUse struct {
 	ID      string `json:"id"`
 	FirstMS int64  `json:"first_ms"` // the time since the first use
 	LastMS  int64  `json:"last_ms"`  // the time since the latest use
+
+	// Open is the number of TCP connections and of HTTP requests in progress that have logged in with the secret.
+	Open int64 `json:"open,omitempty"`
 }
 
 // OtherClients replaces the address or the user in a row that sums up clients beyond a limit.

@@ -127,6 +127,8 @@ func newConn(srv *Server, nc net.Conn) *conn {
 // setClient sets who sends the following requests. Only clients with read access get memory for
 // large requests.
 func (c *conn) setClient(who *rights.Login) {
+	who.Hold()
+	c.who.Release()
 	c.who, c.level, c.author = who, access.LevelOf(who.User()), who.Author(hostAddr(c.pc.RemoteAddr()))
 	c.cfg.Counts.TCP.SetUser(&c.meter, who.Name())
 	if !c.pending {

@@ -278,6 +278,7 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 // removeConn removes a connection that has ended, or that Config.Peer takes over.
 func (s *Server) removeConn(c *conn) {
 	s.cfg.Counts.TCP.Remove(&c.meter)
+	c.who.Release()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)

@@ -65,6 +65,8 @@ func (rq *request) route() error {
 	if err := rq.authenticate(); err != nil {
 		return err
 	}
+	rq.who.Hold()
+	defer rq.who.Release()
 	rq.setFailoverHeaders(h)
 	if forced != "" {
 		h.Set(forcedHeader, forced)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/sys/socket"
 )
 
@@ -21,7 +22,8 @@ type detachedStream struct {
 	conn    *conn
 	raw     socket.Conn // the socket, for non-blocking writes; unusable with TLS
 	place   api.Request
-	chunked bool // false for HTTP/1.0, which nginx speaks by default
+	who     *rights.Login // held while the stream lasts
+	chunked bool          // false for HTTP/1.0, which nginx speaks by default
 	ctx     context.Context
 	broken  bool // a write has failed
 }
@@ -54,12 +56,13 @@ func (rq *request) serveDetached(serve func(context.Context, frames) error, rele
 		return nil // the client is gone
 	}
 
-	st := &detachedStream{server: rq.Server, conn: c, place: *rq.place, chunked: rq.r.ProtoAtLeast(1, 1)}
+	st := &detachedStream{server: rq.Server, conn: c, place: *rq.place, who: rq.who, chunked: rq.r.ProtoAtLeast(1, 1)}
 	if sc, ok := c.nc.(syscall.Conn); ok {
 		st.raw.Init(sc)
 	}
 	*rq.place = api.Request{} // The stream now owns the request's share of the limits.
 	rq.waits = false          // Hand the request's entry in the client's count of watches over to the stream.
+	st.who.Hold()
 	go st.run(serve, release)
 	return nil
 }
@@ -75,6 +78,7 @@ func (st *detachedStream) run(serve func(context.Context, frames) error, release
 		}
 		cancel()
 		release()
+		st.who.Release()
 		st.conn.cut()
 		s.limits.EndRequest(&st.place)
 		s.conns.remove(nc)

@@ -19,6 +19,7 @@ import (
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/rights/rightstest"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/store"
 )
 
@@ -448,4 +449,22 @@ func TestPageOfUser(t *testing.T) {
 	until("/app/keys/tls", "/app/port")
 	n.setRules("read /other")
 	until("/other")
+}
+
+// A watch outlasts its request's handler, and counts as a use of its secret until it ends.
+func TestWatchHoldsItsSecret(t *testing.T) {
+	n := newUserNode(t, "")
+	spare, err := rights.NewSecret("2", "another secret of the user deploy")
+	assert.Equal(t, nil, err)
+	n.setRules(spare.String() + "\nwrite /app/**")
+
+	watch := get(t, n.url+"/v1/watch?glob=/app/**", "Authorization", basic("deploy", userPassword))
+	defer watch.Body.Close()
+	assert.Equal(t, http.StatusOK, watch.StatusCode)
+	assert.Equal(t, http.StatusOK, n.ask(userPassword, "PUT", "/v1/files/app/port", "80").status)
+
+	open := func() int64 { return n.node.Users().SecretUses()[0].Open }
+	poll.Until(t, "only the watch uses the secret", func() bool { return open() == 1 })
+	watch.Body.Close()
+	poll.Until(t, "nothing uses the secret", func() bool { return open() == 0 })
 }

@@ -13,6 +13,20 @@ import (
 type secretUse struct {
 	known       time.Time    // when the node learned of the secret
 	first, last atomic.Int64 // the first and the latest use, as values of now; 0: never
+	open        atomic.Int64 // the number of logins that are held: see Login.Hold
+}
+
+// Hold counts the login as an open use of its secret, until Release. A client can rely on a secret without
+// sending requests, as a watch does.
+func (l *Login) Hold() { l.addOpen(1) }
+
+// Release ends the use that Hold has begun.
+func (l *Login) Release() { l.addOpen(-1) }
+
+func (l *Login) addOpen(n int64) {
+	if l != nil && l.use != nil {
+		l.use.open.Add(n)
+	}
 }
 
 // now returns a positive time in milliseconds.
@@ -47,7 +61,9 @@ func (t *Users) SecretUses() []proto.SecretUse {
 		for i, s := range u.Secrets {
 			if use := u.uses[i]; len(u.Secrets) > 1 && use.last.Load() > 0 {
 				first, last, now := use.first.Load(), use.last.Load(), use.now()
-				all = append(all, proto.SecretUse{User: u.Name, ID: s.ID, FirstMS: now - first, LastMS: now - last})
+				all = append(all, proto.SecretUse{
+					User: u.Name, ID: s.ID, FirstMS: now - first, LastMS: now - last, Open: use.open.Load(),
+				})
 			}
 		}
 	}

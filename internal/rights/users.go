@@ -192,6 +192,7 @@ type Login struct {
 	users *Users
 	name  string // "" for a client without a secret: see Users.Anonymous
 	with  Secret
+	use   *secretUse // the record of that secret, or nil
 
 	byName bool // the login has no secret: see LoginByName
 }
@@ -222,9 +223,9 @@ func (t *Users) Login(name string, plain []byte) (l *Login, ok bool) {
 		new(Secret).Matches(plain) // so that an unknown name takes as long as a wrong secret
 		return nil, false
 	}
-	for _, s := range u.Secrets {
+	for i, s := range u.Secrets {
 		if s.Matches(plain) {
-			return &Login{users: t, name: name, with: s}, true
+			return &Login{users: t, name: name, with: s, use: u.uses[i]}, true
 		}
 	}
 	return nil, false

@@ -13,30 +13,37 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// This file finds which of a user's two secrets clients have used last.
+// This file finds which of a user's two secrets programs still rely on.
 
 // neverUsed is the time since the latest use of a secret that no client has used.
 const neverUsed = time.Duration(math.MaxInt64)
 
-// sinceUse returns the time since the latest use of a user's secret at any node.
-func sinceUse(uses []proto.SecretUse, u *rights.User, secret int) time.Duration {
-	last := neverUsed
+// useOf returns the time since the latest use of a user's secret at any node, and the number of connections
+// that are logged in with it.
+func useOf(uses []proto.SecretUse, u *rights.User, secret int) (last time.Duration, open int64) {
+	last = neverUsed
 	for _, use := range uses {
 		if use.User == u.Name && use.ID == u.Secrets[secret].ID {
 			last = min(last, time.Duration(use.LastMS)*time.Millisecond)
+			open += use.Open
 		}
 	}
-	return last
+	return last, open
 }
 
-// whyNeeded says why programs may rely on one of a user's two secrets. It returns "" if no client has used
-// the secret, or one has used the other secret since. uses is nil if the nodes have not reported.
+// whyNeeded says why programs may rely on one of a user's two secrets. It returns "" if no client is
+// connected with the secret, and it is not the one that was used last. uses is nil if the nodes have not reported.
 func whyNeeded(uses []proto.SecretUse, u *rights.User, secret int) string {
 	id := u.Secrets[secret].ID
 	if uses == nil {
 		return fmt.Sprintf("not all nodes report whether the secret %s of %s is in use", id, u.Name)
 	}
-	if last := sinceUse(uses, u, secret); last != neverUsed && last <= sinceUse(uses, u, 1-secret) {
+	last, open := useOf(uses, u, secret)
+	otherLast, _ := useOf(uses, u, 1-secret)
+	switch {
+	case open > 0:
+		return fmt.Sprintf("clients are connected with the secret %s of %s (connections: %d)", id, u.Name, open)
+	case last != neverUsed && last <= otherLast:
 		return fmt.Sprintf("a client has used the secret %s of %s %v ago", id, u.Name, last.Round(time.Second))
 	}
 	return ""
@@ -68,7 +75,7 @@ func (c *userChange) confirmRemoval(ctx context.Context, u *rights.User, secret 
 }
 
 // refuseThirdSecret returns the error for a user that has no room for another secret. Its advice names a
-// secret that was not used last.
+// secret that is not in use.
 func (c *userChange) refuseThirdSecret(ctx context.Context, u *rights.User) error {
 	uses, err := c.readSecretUses(ctx)
 	if err != nil {
@@ -77,7 +84,7 @@ func (c *userChange) refuseThirdSecret(ctx context.Context, u *rights.User) erro
 	full := fmt.Sprintf("%s has two secrets, %s and %s", u.Name, u.Secrets[0].ID, u.Secrets[1].ID)
 	for i, s := range slices.Backward(u.Secrets) { // if neither was used, the newer one is the less likely to be deployed
 		if whyNeeded(uses, u, i) == "" {
-			return subcmd.Mismatchf(`%s: first remove the one that was not used last, with "doozer user secret %s remove %s"`,
+			return subcmd.Mismatchf(`%s: first remove the one that is not in use, with "doozer user secret %s remove %s"`,
 				full, u.Name, s.ID)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 // UserVerb is "doozer user".
 var UserVerb = subcmd.Verb{
 	Name: "user", Args: "[<change> <name> ...]", Max: -1, Formats: "json", Durable: true,
-	Force: "remove the secret that was used last, or allow a directory's path",
+	Force: "remove a secret that is in use, or allow a directory's path",
 	Brief: "manage users, groups and permissions",
 	Help: `Manages users and access rules (ACLs). Needs an administrator or
 DOOZER_RWSECRET. Changes apply at once, also to open connections:
@@ -36,7 +36,7 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user secret <name>
       add a second secret, and print it
   user secret <name> remove [id]
-      remove that secret, or the older one. Asks first if it was used last
+      remove that secret, or the older one. Asks first if it is in use
   user remove <name>
       remove the user, and end its watches. Its sessions end with their leases
   user list [name]
@@ -64,7 +64,8 @@ with add, rule, list and remove:
 - Groups apply in the order joined, and the user's own rules last. A change
   warns if one group overrides another. "user join -at 1" puts a group first.
 - Exit status 5: a wider rule or group would lift a denial, and -expose is not
-  given. Or the secret to remove is the one that clients have used last.
+  given. Or the secret to remove is in use: a client is connected with it, or
+  it is the one that was used last.
 - add is safe to repeat for a group, and for a user with -save or -secret: it
   changes nothing, and later rules stay. It exits with 5 if the user lacks one
   of the rules or that secret. A random secret is never printed again.

@@ -82,6 +82,7 @@ func TestWhichSecretIsNeeded(t *testing.T) {
 		"a clean switch":      {[]proto.SecretUse{use("old", 900, 2), use("new", 1, 0)}, [2]bool{false, true}},
 		"old at another node": {[]proto.SecretUse{use("old", 900, 60), use("old", 900, 1), use("new", 5, 2)}, [2]bool{true, false}},
 		"both at once":        {[]proto.SecretUse{use("old", 900, 0), use("new", 5, 0)}, [2]bool{true, true}},
+		"a part of a fleet":   {[]proto.SecretUse{{User: "web", ID: "old", LastMS: 1e9, Open: 1}, use("new", 5, 0)}, [2]bool{true, true}},
 		"a rolling switch":    {[]proto.SecretUse{use("old", 900, 1), use("new", 5, 0)}, [2]bool{false, true}},
 	} {
 		assert.Equal(t, c.want, [2]bool{whyNeeded(c.uses, u, 0) != "", whyNeeded(c.uses, u, 1) != ""}, what)

@@ -85,7 +85,7 @@ func prepareManager(ctx context.Context, cfg Config) (*Manager, error) {
 
 	cm := newManager(cfg)
 	cm.dialer.caller, cm.dialer.file, cm.dialer.names = caller, file, lookup.Of(ctx)
-	cm.dialer.secrets = &secretSources{clientFile: file, secretFile: cfg.SecretFile, warn: cfg.Warn}
+	cm.dialer.secrets.clientFile = file
 	if cm.dialer.names == nil && cfg.DialContext == nil {
 		cm.dialer.names = lookup.New(cm.ctx)
 	}

@@ -133,6 +133,42 @@ func TestAccessFollowsNoFile(t *testing.T) {
 	})
 }
 
+// slowReader delays the answers of a node by a tenth of a second.
+type slowReader struct{ net.Conn }
+
+func (c slowReader) Read(p []byte) (int, error) {
+	defer time.Sleep(time.Second / 10)
+	return c.Conn.Read(p)
+}
+
+// A login that a denied request repeats must not undo a call of Access at the same time.
+func TestAccessOutlastsRepairOfLogin(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := newShop(t, serviceRules)
+		cfg := s.config()
+		cfg.Pinned = true
+		cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := s.valve.dial(ctx, network, addr)
+			return slowReader{nc}, err
+		}
+		c := dialClient(t, cfg, s.addr)
+		s.addUser(userSecret, serviceRules)
+		time.Sleep(time.Second)
+
+		var denied sync.WaitGroup
+		denied.Go(func() {
+			if _, _, err := c.Get(t.Context(), "/shop/title"); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(time.Second * 15 / 100) // the client has the denial, and asks whether its login is revoked
+		assert.Equal(t, nil, c.Access(t.Context(), clusterSecret))
+		denied.Wait()
+		_, _, err := c.Get(t.Context(), "/forbidden")
+		assert.Equal(t, nil, err)
+	})
+}
+
 func saveLogin(t *testing.T, path, secret string) {
 	assert.Equal(t, nil, os.WriteFile(path, []byte("web:"+secret), 0o600))
 }

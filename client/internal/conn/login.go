@@ -22,9 +22,9 @@ func (cm *Manager) Access(ctx context.Context, secret string) error {
 	}
 	cn := cm.current.Load()
 	for {
-		err := cn.presentSecret(ctx, secret, secret)
+		isCurrent, err := cm.changeLogin(ctx, cn, secret)
 		switch {
-		case err == nil && cm.rememberSecret(cn, secret):
+		case isCurrent:
 			cm.dialer.askAgainAboutCluster(ctx, cn)
 			return nil
 		case err != nil && !errors.Is(err, ErrLost):
@@ -39,6 +39,18 @@ func (cm *Manager) Access(ctx context.Context, secret string) error {
 		}
 		cn = next
 	}
+}
+
+// changeLogin presents the secret of a call of Access, and keeps it if the node accepts it. It reports whether
+// it has, and cn is still the current connection. It takes turns with logInAgain, which would otherwise restore the
+// previous login afterwards.
+func (cm *Manager) changeLogin(ctx context.Context, cn *Conn, secret string) (isCurrent bool, _ error) {
+	if !cn.repair.takeTurn(ctx) {
+		return false, ctx.Err()
+	}
+	defer cn.repair.endTurn()
+	err := cn.presentSecret(ctx, secret, secret)
+	return err == nil && cm.rememberSecret(cn, secret), err
 }
 
 // presentSecret logs in on a new connection. It tries the latest secrets of a file, if secret

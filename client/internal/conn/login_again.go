@@ -73,6 +73,18 @@ type loginRepair struct {
 	notBefore time.Time // the end of the loginPause
 }
 
+// takeTurn waits until no other goroutine changes the login. It returns false if ctx ends first.
+func (r *loginRepair) takeTurn(ctx context.Context) bool {
+	select {
+	case r.turn <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r *loginRepair) endTurn() { <-r.turn }
+
 // mayHeal reports whether a new login can help a request that was denied to l. A user can be removed and
 // created again, whereas a node's own secrets last as long as its connections. l may be nil.
 func (c *Conn) mayHeal(l *Login) bool {
@@ -88,13 +100,11 @@ func (c *Conn) logInAgain(ctx context.Context, sentWith *Login) bool {
 	}
 	r := &c.repair
 	beforeDenial := r.begun.Load()
-	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
-	case <-ctx.Done():
+	if !r.takeTurn(ctx) {
 		return false
 	}
-	if c.login.Load() != sentWith { // another denied request has already logged in again
+	defer r.endTurn()
+	if c.login.Load() != sentWith { // Access or another denied request has logged in since then
 		return true
 	}
 	if r.finished > beforeDenial || time.Now().Before(r.notBefore) {

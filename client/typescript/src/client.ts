@@ -93,12 +93,12 @@ export class Client extends Closable {
    * Without a path, the environment names the cluster: by the file in DOOZER_CLIENT_FILE, or the URLs in DOOZER_URI. If neither is set,
    * the client uses ~/.doozer-client or /etc/doozer/client. Unless you name a file, a secret in DOOZER_USER, DOOZER_RWSECRET or
    * DOOZER_ROSECRET comes first. With DOOZER_URI, the files for TLS are in DOOZER_TLSCA, DOOZER_TLSCERT and DOOZER_TLSKEY. The client
-   * reads the file of the CA again too, and that of a variable such as DOOZER_USER_FILE.
+   * reads these files again too, and that of a variable such as DOOZER_USER_FILE.
    */
   static async fromFile(path?: string, options: Pick<Options, "timeout" | "cert" | "key"> = {}): Promise<Client> {
     checkOptionNames("fromFile", options, ["timeout", "cert", "key"]);
     const given = Object.fromEntries(Object.entries(options ?? {}).filter(([, value]) => value !== undefined));
-    const { source, options: found } = await findCluster(path);
+    const { source, options: found } = await findCluster(path, "cert" in given || "key" in given);
     const { urls, secrets: [secret], cas } = source.content;
     const client = new Client(urls, { ...found, ...given, ...(secret && { secret }), ca: cas.join("") });
     client.nodes.follow(source);

@@ -14,6 +14,14 @@ export interface Content {
   secrets: string[];
   /** The certificates of the CAs, as PEM. Empty if the cluster has no TLS. */
   cas: string[];
+  /** The client's certificate and key, if they come from files that it follows. */
+  own?: OwnCertificate | undefined;
+}
+
+/** A client's certificate and its key, as PEM. */
+export interface OwnCertificate {
+  cert: string;
+  key: string;
 }
 
 /** Where a running client finds its latest addresses, CAs and secrets. */

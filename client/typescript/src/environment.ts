@@ -22,8 +22,11 @@ export interface Settings {
   options: { ca?: string; cert?: string; key?: string };
 }
 
-/** Returns the client file at the path `given`. Without a path, returns the client file or the settings that the environment names. */
-export async function findCluster(given: string | undefined): Promise<Settings> {
+/**
+ * Returns the client file at the path `given`. Without a path, returns the client file or the settings that the environment names. If the
+ * program `hasCertificate` in its code, no file replaces that later.
+ */
+export async function findCluster(given: string | undefined, hasCertificate: boolean): Promise<Settings> {
   if (isPlainObject(given)) throw new TypeError("fromFile takes a path first, as in fromFile(undefined, { timeout: 5000 })");
   if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
   const files: Files = await importBuiltin("node:fs");
@@ -42,7 +45,7 @@ export async function findCluster(given: string | undefined): Promise<Settings> 
   }
   const secret = await readSecret(files, process);
   const latest = secret ? await followSecret(files, process, secretVariables, secret) : undefined;
-  return { source: await followVariables(files, process, urls, latest, options.ca), options };
+  return { source: await followVariables(files, process, urls, latest, hasCertificate ? { ca: options.ca } : options), options };
 }
 
 const variable = ({ env }: Process, name: string): string => unquote(env[name] ?? "");

@@ -198,7 +198,7 @@ export class Nodes {
     [this.#file, this.#content] = [file, file.content];
   }
 
-  /** Takes the addresses and CAs of a client file. */
+  /** Takes the addresses, the CAs and the client's certificate of a source. */
   private updateNodes(content: Content): void {
     if (content === this.#content || content.urls.length === 0) return;
     let listed: string[];
@@ -211,7 +211,8 @@ export class Nodes {
     this.urls.push(...added);
     this.pools.push(...added.map(() => new Pool()));
     this.choice.replaceNodes(listed.map((url) => this.urls.indexOf(url)));
-    if (content.cas.join("") !== this.#content?.cas.join("")) this.transport = this.transport?.withCAs?.(content.cas.join(""));
+    const ca = content.cas.join("");
+    if (ca !== this.#content?.cas.join("") || content.own !== this.#content.own) this.transport = this.transport?.withCredentials?.({ ca: ca || undefined, ...content.own });
     this.#content = content;
   }
 

@@ -1,5 +1,6 @@
-// Follows the files that the environment names: those of a secret and of the CAs. They can be replaced while the program runs.
-import { type Content, checkPrivate, type Files, type Process, type Source, unquote } from "./client_file.js";
+// Follows the files that the environment names: those of a secret, and those for TLS. They can be replaced while the program runs.
+import { type Content, checkPrivate, type Files, type OwnCertificate, type Process, type Source, unquote } from "./client_file.js";
+import type { Credentials, Tls } from "./dialer.js";
 import { importBuiltin } from "./disk.js";
 import { decode, secretIn } from "./values.js";
 
@@ -38,18 +39,40 @@ export async function followSecret(files: Files, process: Process, variables: st
   return !isSet(name) || secretIn(latest()) === secretIn(secret) ? latest : () => secret;
 }
 
-/** Returns what takes the place of a client file if DOOZER_URI names the cluster. `ca` is the text of the file in DOOZER_TLSCA. */
-export async function followVariables(files: Files, process: Process, urls: string[], secret: (() => string) | undefined, ca: string | undefined): Promise<Source> {
+/** Returns a function for the latest certificate and key that belong together. A deployment may replace one file before the other. */
+async function followCertificate(files: Files, process: Process, first: OwnCertificate): Promise<() => OwnCertificate> {
+  const tls: Tls = await importBuiltin("node:tls");
+  const isPEM = (text: string): boolean => text.includes("-----END ");
+  const latestCert = await followFile(files, process, "DOOZER_TLSCERT", first.cert, isPEM);
+  const latestKey = await followFile(files, process, "DOOZER_TLSKEY", first.key, isPEM);
+  let latest = first;
+  return () => {
+    const next = { cert: latestCert(), key: latestKey() };
+    if (next.cert === latest.cert && next.key === latest.key) return latest;
+    try {
+      tls.createSecureContext?.({ ...next });
+      latest = next;
+    } catch {
+      // The last good pair stays in use.
+    }
+    return latest;
+  };
+}
+
+/** Returns what takes the place of a client file if DOOZER_URI names the cluster. The last argument has the texts of the files for TLS. */
+export async function followVariables(files: Files, process: Process, urls: string[], secret: (() => string) | undefined, { ca, cert, key }: Credentials): Promise<Source> {
   const isWhole = (text: string): boolean => text.includes("-----END CERTIFICATE-----");
   const latestCA = ca === undefined ? undefined : await followFile(files, process, "DOOZER_TLSCA", ca, isWhole);
-  let content: Content = { urls, nodes: [], secrets: secret ? [secret()] : [], cas: ca === undefined ? [] : [ca] };
+  const first = cert && key ? { cert, key } : undefined;
+  const latestOwn = first && (await followCertificate(files, process, first));
+  let content: Content = { urls, nodes: [], secrets: secret ? [secret()] : [], cas: ca === undefined ? [] : [ca], own: first };
   return {
     get content() {
       return content;
     },
     reload() {
-      const [secrets, cas] = [secret ? [secret()] : [], latestCA ? [latestCA()] : []];
-      if (secrets[0] !== content.secrets[0] || cas[0] !== content.cas[0]) content = { ...content, secrets, cas };
+      const [secrets, cas, own] = [secret ? [secret()] : [], latestCA ? [latestCA()] : [], latestOwn?.()];
+      if (secrets[0] !== content.secrets[0] || cas[0] !== content.cas[0] || own !== content.own) content = { ...content, secrets, cas, own };
       return content;
     },
   };

@@ -21,8 +21,8 @@ export interface Transport {
   close?(): void;
   /** Tells the transport that the client's last session has ended, so that it no longer reserves a connection for renewals. */
   endSessions?(): void;
-  /** Returns a new transport that trusts the CAs in `ca`, and presents the same client certificate. */
-  withCAs?(ca: string): Transport;
+  /** Returns a new transport with the credentials in `changed`. The others stay the same. */
+  withCredentials?(changed: Credentials): Transport;
   /**
    * Closes the idle connections that may lead to a node that has refused a request. `node` is that node's name, if it has sent one.
    * `ofRenewals` selects the connections of renewals rather than those of ordinary calls.
@@ -89,7 +89,8 @@ export function defaultTransport(names: Names, setup: FetchSetup): Transport {
 
 /** Returns a transport that opens its own TLS connections with the given CAs, which may be intermediate ones, and client certificate. */
 export function trusting(credentials: Credentials): Transport {
-  return Object.assign(dialing(true, { ...credentials, allowPartialTrustChain: Boolean(credentials.ca) }), { withCAs: (ca: string) => trusting({ ...credentials, ca }) });
+  const withCredentials = (changed: Credentials): Transport => trusting({ ...credentials, ...changed });
+  return Object.assign(dialing(true, { ...credentials, allowPartialTrustChain: Boolean(credentials.ca) }), { withCredentials });
 }
 
 /**

@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { inspect } from "node:util";
 import { Client, Unavailable } from "doozer-client";
 
-const [url, ca, cert, key] = process.argv.slice(2);
+const [url, ca, cert, key, expiredCert, expiredKey] = process.argv.slice(2);
 const askOnce = (db) => db.ask("GET", "/v1/files/a", {}, { node: 0, timeout: 60_000 }).then((answer) => answer.text());
 
 // Mistakes are named, and no text shows the key.
@@ -43,6 +43,21 @@ for (const isTraced of [false, true]) {
   saveFile(ca);
   await assert.rejects(askOnce(follower), Unavailable);
   assert.equal(await askOnce(follower), "client");
+
+  // A client follows the files in the variables, and takes a certificate only with its key. One in the code stays.
+  for (const name of Object.keys(process.env)) if (name.startsWith("DOOZER")) delete process.env[name];
+  Object.assign(process.env, { DOOZER_URI: url, DOOZER_TLSCA: "ca.pem", DOOZER_TLSCERT: "client.pem", DOOZER_TLSKEY: "client.key" });
+  writeFileSync("ca.pem", ca);
+  writeFileSync("client.pem", expiredCert);
+  writeFileSync("client.key", expiredKey, { mode: 0o600 });
+  const [renewed, fixed] = [await Client.fromFile(), await Client.fromFile(undefined, { cert: expiredCert, key: expiredKey })];
+  for (const [path, text] of [["client.pem", cert], ["client.key", ""], ["client.key", key]]) {
+    await assert.rejects(askOnce(renewed), Unavailable);
+    writeFileSync(path, text);
+  }
+  for (const each of [renewed, fixed, fixed]) await assert.rejects(askOnce(each), Unavailable);
+  assert.equal(await askOnce(renewed), "client");
+  assert.ok(!inspect(renewed, { depth: Infinity }).includes(key.split("\n")[1]));
 }
 assert.deepEqual(warnings, []);
 console.log("all is well");

@@ -65,6 +65,9 @@ func TestEndedSessionKeepsItsLockForTheDelay(t *testing.T) {
 
 			began := time.Now()
 			c.expect(t, 0, way.command+target)
+			if way.command == "rm -now " {
+				c.expect(t, 22, "stat "+l.Path())
+			}
 			<-l.Done()
 			assert.T(t, time.Since(began) < time.Second, way)
 			next := newSession(t, server)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
@@ -25,41 +26,56 @@ func (w *Write) stoppedSessions(steps []store.Step) (sessions []string) {
 }
 
 // planStopped returns the steps that delete the locks which the write's stopped sessions have left at an earlier
-// end. It skips the files that the sender may not write. No index leads from a session to an entry with a TTL,
-// so it reads all links, but only if such a session has ended already.
+// end. It skips the files that the sender may not write, and those that the write changes itself. A lock for which
+// the transaction has no room stays until its TTL ends, or until the write is repeated.
 func (w *Write) planStopped(v store.View, steps []store.Step) (added []store.Step) {
-	free := func(file string) {
-		if mayWrite, _ := w.Who.User().May(rights.Write, file); mayWrite {
-			added = append(added, store.Step{Kind: store.Del, Path: file, Rev: store.Clobber})
-		}
-	}
 	ended := make(map[string]bool)
 	for _, session := range w.stoppedSessions(steps) {
-		if _, isAlive := v.File(ctl.Sessions + "/" + session); isAlive {
-			continue
-		}
-		ended[session] = true
-		for lock := range v.Owned(store.OldLockDir, session) {
-			if !hasEntryName(lock) {
-				free(lock)
-			}
+		if _, isAlive := v.File(ctl.Sessions + "/" + session); !isAlive {
+			ended[session] = true
 		}
 	}
 	if len(ended) == 0 {
 		return nil
 	}
 
-	var entries []string
+	room, names := store.MaxSteps, store.MaxTxnNames
+	for i := range steps { // each step can get a guard
+		room, names = room-2, names-2*strings.Count(steps[i].Path, "/")
+	}
+	for _, del := range leftLocks(v, ended) {
+		changes := func(s store.Step) bool {
+			return s.Kind == store.DelRange && s.Range().Contains(del.Path) || !s.Kind.IsCheck() && s.Path == del.Path
+		}
+		if mayWrite, _ := w.Who.User().May(rights.Write, del.Path); !mayWrite || slices.ContainsFunc(steps, changes) {
+			continue
+		}
+		if names -= strings.Count(del.Path, "/"); names < 0 || len(added) >= room {
+			break
+		}
+		added = append(added, del)
+	}
+	return added
+}
+
+// leftLocks returns a deletion for each lock of the ended sessions. No index leads from a session to an entry with
+// a TTL, so it reads all links.
+func leftLocks(v store.View, ended map[string]bool) (deletions []store.Step) {
+	for session := range ended {
+		for lock, rev := range v.Owned(store.OldLockDir, session) {
+			if !hasEntryName(lock) { // another session can take this path before the write, so the step has a revision
+				deletions = append(deletions, store.Step{Kind: store.Del, Path: lock, Rev: rev})
+			}
+		}
+	}
+
 	links, _ := store.CompileGlob(ctl.Links + "/**") // the pattern is valid
 	v.Walk(links, func(link string, value []byte, _ int64) bool {
 		session, _, _ := strings.Cut(path.Base(link), "-")
 		if owner := ctl.SessionOfLink(string(value)); ended[session] && hasEntryName(link) && (owner == session || owner == "") {
-			entries = append(entries, ctl.Linked(link))
+			deletions = append(deletions, store.Step{Kind: store.Del, Path: ctl.Linked(link), Rev: store.Clobber})
 		}
 		return true
 	})
-	for _, entry := range entries {
-		free(entry)
-	}
-	return added
+	return deletions
 }

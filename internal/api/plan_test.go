@@ -136,6 +136,12 @@ func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 				only(del(file)).from(proto.Request_STOPPED),
 			}, want: "ok", state: free,
 		},
+		"session, then now with its entry": {
+			writes: []write{only(del(file)), only(del(file), del(entry)).from(proto.Request_STOPPED)}, want: "ok", state: free,
+		},
+		"session, then now with its range": {
+			writes: []write{only(del(file)), only(del(file), deleteDir).from(proto.Request_STOPPED)}, want: "ok", state: free,
+		},
 		"session, then another now": {
 			writes: []write{only(del(file)), only(del(ctl.Sessions + "/XXXXXXXXXXXXXXXXXXXXXXXXXX")).from(proto.Request_STOPPED)},
 			want:   "ok", state: revoked,
@@ -198,6 +204,51 @@ func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 				state = revoked
 			}
 			assert.Equal(t, c.state, state)
+		})
+	}
+}
+
+// A lock of 2011 has the same path for each holder, so the deletion must not hit a later one.
+func TestStoppedSessionFreesOnlyItsOwnOldLock(t *testing.T) {
+	const stopped, next, lock = "HHHHHHHHHHHHHHHHHHHHHHHHHH", "WWWWWWWWWWWWWWWWWWWWWWWWWW", store.OldLockDir + "/job"
+	for _, successor := range []string{"", next} {
+		atBothPorts(t, "successor "+successor, func(t *testing.T, n *recorder, send func(write) string) {
+			assert.Equal(t, "ok", send(only(step{"set", lock, 0, stopped})))
+			w := api.Write{Holder: proto.Request_STOPPED}
+			steps, err := w.Plan(n.Tree, []store.Step{{Kind: store.Del, Path: ctl.Sessions + "/" + stopped, Rev: store.Clobber}})
+			assert.Equal(t, nil, err)
+			mutation, err := store.EncodeTxn(steps)
+			assert.Equal(t, nil, err)
+
+			if successor != "" {
+				assert.Equal(t, "ok", send(only(step{"set", lock, -1, successor})))
+			}
+			n.Append(mutation)
+			holder, _ := n.Tree.View().Get(lock)
+			assert.Equal(t, successor, string(holder))
+		})
+	}
+}
+
+// A session can leave more locks than one transaction can delete, by its steps or by its names.
+func TestStoppedSessionWithManyLocks(t *testing.T) {
+	const stopped, locks = "HHHHHHHHHHHHHHHHHHHHHHHHHH", store.MaxSteps
+	for name, dir := range map[string]string{"steps": "/shards", "names": strings.Repeat("/d", 10)} {
+		atBothPorts(t, name, func(t *testing.T, n *recorder, send func(write) string) {
+			for i := range locks {
+				entry := fmt.Sprint(dir, "/", i, "/", stopped, "-1")
+				mutation, err := store.EncodeTxn([]store.Step{
+					{Kind: store.Set, Path: entry}, {Kind: store.Set, Path: ctl.Links + entry, Value: []byte("for 1h0m0s")},
+				})
+				assert.Equal(t, nil, err)
+				_, results := n.Append(mutation)
+				assert.Equal(t, nil, results[0])
+			}
+			for _, want := range []int64{store.Dir, store.Missing} {
+				assert.Equal(t, "ok", send(only(del(ctl.Sessions+"/"+stopped)).from(proto.Request_STOPPED)))
+				_, rev := n.Tree.View().Get(dir)
+				assert.Equal(t, want, rev)
+			}
 		})
 	}
 }

@@ -24,6 +24,14 @@ func endSession(ctx context.Context, inv *subcmd.Invocation, file string, rev in
 		}
 	}
 	inv.ReportLockWait(entries)
+
+	// The cluster deletes the entries of a live session a moment after its end, and one write frees only so many
+	// of an ended one. The next command of a script has to find all locks free.
+	for _, entry := range entries {
+		if err == nil && inv.Now && ctl.LockByName(entry) != "" {
+			err = inv.Writer().Del(ctx, entry, client.Clobber)
+		}
+	}
 	return err
 }
 

@@ -39,7 +39,7 @@ func (opt *options) addImportFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&opt.migration.DryRun, "dry-run", false, "write nothing, and print what would change")
 	fs.BoolVar(&opt.migration.Replace, "replace", false, "replace existing keys")
 	fs.BoolVar(&opt.migration.Public, "public", false,
-		"copy the keys of an etcd with users although everyone can read them in this cluster")
+		"copy the keys of an etcd that needs a login although everyone can read them in this cluster")
 	fs.BoolVar(&opt.migration.Finish, "finish", false, "exit when both sides are equal, and allow writes")
 }
 

@@ -37,3 +37,11 @@ func TestCheckEdit(t *testing.T) {
 		require.Contains(t, call(t, "POST", address, c.value, "Authorization", basic("deploy", userPassword)).body, c.want)
 	}
 }
+
+func TestCheckEditFitsTheMemory(t *testing.T) {
+	_, url := start(t, withLimits(newWriter(t, store.Config{}), 8, 16<<20))
+	for entries, want := range map[int]string{5_000: "is not valid YAML", 10_000: "too many YAML entries"} {
+		text := strings.Repeat("- a\n", entries) + "- ["
+		require.Contains(t, call(t, "POST", url+"/v1/check-edit?path=/a.yaml", text).body, want)
+	}
+}

@@ -98,8 +98,8 @@ func checkPipelines(trees []*parse.Tree) error {
 		for _, cmd := range pipe.Cmds[1:] {
 			if name := cmd.Args[0].String(); textLast[name] != "" {
 				place, _ := trees[0].ErrorContext(cmd)
-				piped.Add(validate.Errorf("%s: %s works on its first argument, and takes no pipe: use %s",
-					place, name, textLast[name]))
+				piped.Add(validate.Errorf("%s: %s works on its first argument, and takes no pipe: "+
+					"use %s to work on the piped value, or pass all arguments without a pipe", place, name, textLast[name]))
 			}
 		}
 	}

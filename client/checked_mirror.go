@@ -122,20 +122,53 @@ func (m *Mirror) losesShownFile(next *View) bool {
 func (m *Mirror) offerView(ctx context.Context, v *View) {
 	m.checkMu.Lock()
 	defer m.checkMu.Unlock()
-	rejected, old, log := m.checkView(ctx, v), m.View(), m.client.cfg.Log
-	switch {
-	case old == nil:
-	case rejected == nil && !old.saved.IsZero():
-		v = v.asNextOf(old)
-		log.Info(clientlog.LeftCopy, "file", m.keeper.file.Name())
-	case rejected != nil && m.Rejected() == nil && ctx.Err() == nil:
-		m.mistakes.warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
-	}
+	rejected := m.checkSuccessor(ctx, v)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.latest, m.rejected, m.behind = v, rejected, nil
-	if rejected == nil {
+	m.latest, m.behind = v, nil
+	m.applyVerdict(v, rejected)
+}
+
+// checkAgain repeats the check that has returned last, unless a newer state has been checked meanwhile. It returns
+// the view if that passes now, and otherwise nil.
+func (m *Mirror) checkAgain(ctx context.Context, last error) *View {
+	m.checkMu.Lock()
+	defer m.checkMu.Unlock()
+	if m.Rejected() != last {
+		return nil
+	}
+	v := new(*m.latest) // a copy, since the goroutine that follows the changes reads m.latest without a lock
+	rejected := m.checkSuccessor(ctx, v)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.applyVerdict(v, rejected); rejected != nil {
+		return nil
+	}
+	return v
+}
+
+// checkSuccessor is checkView for a view from a node. It also makes the view follow the one that is shown, and
+// logs what changes for the mirror's readers.
+func (m *Mirror) checkSuccessor(ctx context.Context, v *View) *RejectedError {
+	rejected, old := m.checkView(ctx, v), m.View()
+	switch {
+	case old == nil:
+	case rejected == nil && !old.saved.IsZero():
+		v.asNextOf(old)
+		m.client.cfg.Log.Info(clientlog.LeftCopy, "file", m.keeper.file.Name())
+	case rejected == nil:
+		v.pastRev = max(v.pastRev, old.pastRev) // after checkAgain, old is not m.latest
+	case rejected != nil && m.Rejected() == nil && ctx.Err() == nil:
+		m.mistakes.warn("a mirror keeps its files", "glob", m.glob, "err", rejected)
+	}
+	return rejected
+}
+
+// applyVerdict shows a view unless it is rejected. mu is held.
+func (m *Mirror) applyVerdict(v *View, rejected *RejectedError) {
+	if m.rejected = rejected; rejected == nil {
 		m.view = v
 	}
 	m.announceChange()

@@ -16,6 +16,7 @@ import (
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // DefaultSavedWait is the default of SavedCopy.Wait.
@@ -306,7 +307,30 @@ func (k *copyKeeper) runMirror(ctx context.Context) error {
 	close(k.live)
 	running.Go(func() { k.askRegularly(ctx) })
 	running.Go(func() { k.saveChanges(ctx) })
+	running.Go(func() { k.repeatChecks(ctx) })
 	return m.follow(ctx, w)
+}
+
+// repeatChecks checks the latest state again whenever the check asks for that with a wait.RetryError, as the -check
+// of doozer does. It returns when ctx ends.
+func (k *copyKeeper) repeatChecks(ctx context.Context) {
+	for m := k.mirror; ; {
+		_, changed, _ := m.latestState()
+		rejected := m.Rejected()
+		var due <-chan time.Time
+		if again, ok := errors.AsType[wait.RetryError](rejected); ok {
+			due = time.After(again.After)
+		}
+		select {
+		case <-due:
+			if v := m.checkAgain(ctx, rejected); v != nil {
+				k.noteApplied(v.cluster, v.rev)
+			}
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // becomeLive gives the mirror its first view from a node, and returns the watch of later changes. Once the

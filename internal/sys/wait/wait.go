@@ -37,6 +37,17 @@ func ForChange[T any](ctx context.Context, change <-chan T, most time.Duration) 
 	return true
 }
 
+// RetryError is the error of a step that may succeed later, although its input stays the same.
+type RetryError struct {
+	Err   error
+	After time.Duration // the pause before the next attempt
+}
+
+func (e RetryError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error of the step.
+func (e RetryError) Unwrap() error { return e.Err }
+
 // Loop calls look at once, and whenever a file that matches a glob has changed, until ctx ends. It
 // also calls look after the time that the last call returned, unless that is 0.
 func Loop(ctx context.Context, log *slog.Logger, st *store.Store, glob string, look func() (again time.Duration)) {

@@ -118,7 +118,8 @@ func (x *execution) newAccept() func(context.Context, *client.View) error {
 	var hasVerdict, hasPassed bool
 	return func(ctx context.Context, v *client.View) error {
 		differs := files.TakeView(v)
-		if hasVerdict && !differs {
+		_, isCopy := v.Saved()
+		if isRetry := !isCopy && errors.As(verdict, new(checkError)); hasVerdict && !differs && !isRetry {
 			return verdict
 		}
 		_, verdict = x.checkedEnviron(ctx, files)

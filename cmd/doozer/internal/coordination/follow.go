@@ -66,8 +66,7 @@ func awaitChangeOrRetry(ctx context.Context, files *render.Files, pause time.Dur
 }
 
 const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
-  cluster is down. Files that fail -check then count as invalid until they
-  change: see "doozer help doc/mirrors.md".
+  cluster is down. For invalid files, see "doozer help doc/mirrors.md".
 `
 
 // addSavedFlags adds the flags for a saved copy.
@@ -165,14 +164,23 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 	if err := subcmd.CheckAddress(cfg, inv.Addr); err != nil {
 		return nil, err
 	}
-	var verdict error // the latest result of s.accept; the mirror never runs two checks at once
-	var isOfCopy bool // verdict is about the saved copy, not the cluster's files
+	var verdict error       // the latest result of s.accept; the mirror never runs two checks at once
+	var isOfCopy bool       // verdict is about the saved copy, not the cluster's files
+	var failedRev int64     // the revision of the latest files whose -check has failed
+	var pause time.Duration // the pause before that -check is repeated
 	check := func(ctx context.Context, v *client.View) (struct{}, error) {
 		_, isCopy := v.Saved()
 		if !s.outageOnly || !isCopy || verdict == nil {
 			verdict, isOfCopy = s.accept(ctx, v), isCopy
 		}
-		return struct{}{}, verdict
+		if isCopy || s.once || !errors.As(verdict, new(checkError)) {
+			return struct{}{}, verdict
+		}
+		if v.Rev() != failedRev {
+			failedRev, pause = v.Rev(), 0
+		}
+		pause = s.longerPause(pause)
+		return struct{}{}, wait.RetryError{Err: verdict, After: pause}
 	}
 	m, err := client.NewSavedCheckedMirror(ctx, cfg, inv.Addr, glob, s.saved, check)
 	if err != nil { // the mirror has stopped, so verdict no longer changes

@@ -80,6 +80,7 @@ func helpTopics() []cli.Topic {
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},
+				{Name: "DOOZER_OUTER_SESSIONS", Text: "the enclosing sessions, if these three are nested"},
 				{Name: "DOOZER_PATH", Text: "the file that has changed (watch)"},
 				{Name: "DOOZER_REV", Text: "the revision of the change (watch)"},
 				{Name: "DOOZER_EVENT", Text: "set, del or batch (watch)"},

@@ -40,7 +40,7 @@ func withSession(ctx context.Context, inv *subcmd.Invocation, wait bool, use fun
 			return err
 		})
 		if err == nil {
-			h.env = []string{"DOOZER_SESSION=" + h.session.Name()}
+			h.env = subcmd.SessionEnviron(h.session.Name())
 			stop := reportDoubts(inv, h.session)
 			err = h.whileHeld(h.session, func() error { return use(h) })
 			stop()

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +29,7 @@ func (c *lifetimeChoice) addFlags(flags *flag.FlagSet) {
 }
 
 // checkLasts returns an error if a TTL or a session would delete the new value of a file, and no flag has asked
-// for that. A command may write the files of the session that it runs in. ttlFlag is the flag that keeps a TTL,
+// for that. A command may write the files of the sessions that it runs in. ttlFlag is the flag that keeps a TTL,
 // and keepsTTL says whether it was given.
 func (c *lifetimeChoice) checkLasts(ctx context.Context, inv *subcmd.Invocation, path, ttlFlag string, keepsTTL bool) error {
 	switch {
@@ -48,7 +48,7 @@ func (c *lifetimeChoice) checkLasts(ctx context.Context, inv *subcmd.Invocation,
 
 	keepFlag, isMeant := ttlFlag, keepsTTL
 	if session := ctl.SessionOfLink(string(link)); session != "" {
-		keepFlag, isMeant = "-keep-session", c.keepsSession || session == os.Getenv("DOOZER_SESSION")
+		keepFlag, isMeant = "-keep-session", c.keepsSession || slices.Contains(subcmd.OwnSessions(), session)
 	}
 	if isMeant {
 		return nil

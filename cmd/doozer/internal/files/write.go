@@ -34,7 +34,7 @@ standard input. For compare-and-set, use "doozer set".
 - A file with a TTL needs -ttl to stay temporary, or -persistent to last.
   "doozer touch" starts its TTL again.
 - A file of a session needs -keep-session to end with it, or -persistent to
-  last. A command needs neither for the session in its DOOZER_SESSION.
+  last. The command of session, lock or elect needs neither for its sessions.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".
 - Only -f empties a file that has a value, since a failed command or an unset
   variable also yields nothing. White space alone counts as empty.

@@ -11,7 +11,7 @@ const tlsVariables = { ca: "DOOZER_TLSCA", cert: "DOOZER_TLSCERT", key: "DOOZER_
 
 /** Matches all variables that Doozer's programs read or set. */
 const known =
-  /^DOOZER_((USER|R[WO]SECRET(_OLD)?|METRICS_SECRET)(_FILE)?|(BOOT_|INHERITED_)?URI|(CLIENT_|INHERITED_|LOCK_)?FILE|TLS(CA|CERT|KEY)|EVENT|LOCK_TOKEN|PATH|REV|SESSION)$/;
+  /^DOOZER_((USER|R[WO]SECRET(_OLD)?|METRICS_SECRET)(_FILE)?|(BOOT_|INHERITED_)?URI|(CLIENT_|INHERITED_|LOCK_)?FILE|TLS(CA|CERT|KEY)|EVENT|LOCK_TOKEN|OUTER_SESSIONS|PATH|REV|SESSION)$/;
 
 /** Kubernetes and Docker set a group of variables for each Service or linked container. They begin with its name, and end like this. */
 const linkSuffix = /^_(SERVICE_HOST|NAME|(SERVICE_PORT|PORT|ENV)(_.+)?)$/;

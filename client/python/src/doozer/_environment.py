@@ -19,7 +19,7 @@ SECRET_VARIABLES = "DOOZER_USER", "DOOZER_RWSECRET", "DOOZER_ROSECRET"
 # Matches all variables that Doozer's programs read or set.
 _KNOWN = re.compile(
     "DOOZER_((USER|R[WO]SECRET(_OLD)?|METRICS_SECRET)(_FILE)?|(BOOT_|INHERITED_)?URI|(CLIENT_|INHERITED_|LOCK_)?FILE|TLS(CA|CERT|KEY)"
-    "|EVENT|LOCK_TOKEN|PATH|REV|SESSION)"
+    "|EVENT|LOCK_TOKEN|OUTER_SESSIONS|PATH|REV|SESSION)"
 )
 
 # Kubernetes and Docker set a group of variables for each Service or linked container. They begin with its name, and end like this.

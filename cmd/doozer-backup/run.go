@@ -152,7 +152,7 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 		return err
 	}
 	if err := cfg.keepSize.checkUnit(); err != nil {
-		if !cfg.member && cfg.keepSize.Size < minPlainSize { // a node needs its journal in any case
+		if !cfg.member { // a node needs its journal in any case
 			return err
 		}
 		e.warn("%v", err)
@@ -297,11 +297,6 @@ func (cfg *runConfig) setMemberDefaults(fs *flag.FlagSet) {
 	cfg.newKeep = !given["keep-size"] && !given["keep-age"] && !given["keep-revs"]
 }
 
-// minPlainSize is the least -keep-size that a backup accepts without a unit, because a number that was meant as
-// gigabytes would prune all history. A larger number only gets a warning: systemd does not restart a backup
-// after a usage error, so a refusal would end a backup whose limit is right.
-const minPlainSize = 50_000
-
 // sizeFlag is the value of -keep-size, and records whether it has a unit.
 type sizeFlag struct {
 	quantity.Size
@@ -314,7 +309,7 @@ func (f *sizeFlag) Set(text string) error {
 	return f.Size.Set(text)
 }
 
-// checkUnit returns an error for a limit without a unit.
+// checkUnit returns an error for a limit without a unit. A number that was meant as gigabytes would prune all history.
 func (f *sizeFlag) checkUnit() error {
 	if f.lacksUnit && f.Size > 0 {
 		return cli.Usagef("run: -keep-size %d has no unit: write it as in 10GB, or as %[1]dB for bytes", int64(f.Size))

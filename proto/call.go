@@ -31,7 +31,6 @@ const (
 	HasPast     = 1 << 28
 	HasTime     = 1 << 29
 
-	HasSameRights = 1 << 30
 	HasCommandTag = 1 << 31
 )
 
@@ -61,7 +60,6 @@ type Call struct {
 	Page     []byte     // the encoded Page, for CallPage.Decode
 	Steps    []CallStep // valid until the next Decode
 
-	SameRights bool
 	ID, Stamp  []byte
 	CommandTag []byte
 	Reason     []byte // why the change is made; this field has no bit in Has
@@ -142,8 +140,6 @@ func (c *Call) Decode(frame []byte) error {
 			c.Past = r.Varint() != 0
 		case 29:
 			c.Time = int64(r.Varint())
-		case 30:
-			c.SameRights = r.Varint() != 0
 		case 31:
 			c.CommandTag = r.Bytes()
 		case 32:

@@ -32,7 +32,6 @@ func full() *Request {
 		Past:     proto.Bool(true),
 		Time:     proto.Int64(1 << 40),
 
-		SameRights: proto.Bool(true),
 		Id:         []byte("id"),
 		Stamp:      []byte("stamp"),
 		CommandTag: []byte("tag"),
@@ -84,7 +83,6 @@ func flat(m *Request) Call {
 		HasPast:     m.Past != nil,
 		HasTime:     m.Time != nil,
 
-		HasSameRights: m.SameRights != nil,
 		HasID:         m.Id != nil,
 		HasStamp:      m.Stamp != nil,
 		HasCommandTag: m.CommandTag != nil,
@@ -132,7 +130,6 @@ func flat(m *Request) Call {
 		Past:     m.GetPast(),
 		Time:     m.GetTime(),
 
-		SameRights: m.GetSameRights(),
 		ID:         m.Id,
 		Stamp:      m.Stamp,
 		CommandTag: m.CommandTag,
@@ -170,7 +167,7 @@ func sameCall(a, b Call) bool {
 	return bytesSame && slices.EqualFunc(a.Steps, b.Steps, sameStep) && a.Has == b.Has && a.Verb == b.Verb &&
 		a.Tag == b.Tag && a.OtherTag == b.OtherTag &&
 		a.Offset == b.Offset && a.Limit == b.Limit && a.Rev == b.Rev && a.Local == b.Local && a.Durable == b.Durable &&
-		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until && a.SameRights == b.SameRights &&
+		a.Full == b.Full && a.Previous == b.Previous && a.Until == b.Until &&
 		string(a.ID) == string(b.ID) && string(a.Stamp) == string(b.Stamp) &&
 		bytes.Equal(a.CommandTag, b.CommandTag) && bytes.Equal(a.Reason, b.Reason)
 }

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"path"
-	"strings"
 	"sync"
 	"time"
 
@@ -96,18 +94,14 @@ func (n *holderNote) noteWait(r *conn.Reply) {
 }
 
 // mayTakeLock reports whether a step could take a lock whose holder needs time to stop, as far as its path and
-// the holder of ctx tell. The name of an entry in a queue is that of its session, a dash and a suffix.
+// the holder of ctx tell.
 func mayTakeLock(ctx context.Context, kind proto.Step_Kind, file string, rev int64) bool {
 	if rev == Missing || !(&proto.CallStep{Kind: kind}).Changes() {
 		return false
 	}
-	isEntry := strings.IndexByte(path.Base(file), '-') == sessionNameLen && ctl.LockByName(file) != ""
-	if !isEntry && kind != proto.Step_DEL_RANGE && (kind != proto.Step_DEL || !store.IsSession(file)) {
+	if !ctl.HasEntryName(file) && kind != proto.Step_DEL_RANGE && (kind != proto.Step_DEL || !store.IsSession(file)) {
 		return false
 	}
 	note := holderIn(ctx)
 	return note == nil || note.holder == 0 || note.holder == proto.Request_RUNS
 }
-
-// sessionNameLen is the length of a session's generated name.
-const sessionNameLen = 26

@@ -59,8 +59,8 @@ func (w *Write) recordHolder(v store.View, steps []store.Step) {
 			if w.Holder == proto.Request_SELF_HOLDS {
 				s.Fields = holderFields
 			}
-		case hasEntryName(s.Path) && !isLinkOfEntry(s.Path):
-			if f, _ := v.File(ctl.Sessions + "/" + path.Base(s.Path)[:sessionLen]); identifiesItself(f.Fields) {
+		case ctl.HasEntryName(s.Path) && !isLinkOfEntry(s.Path):
+			if f, _ := v.File(ctl.Sessions + "/" + path.Base(s.Path)[:ctl.GeneratedNameLen]); identifiesItself(f.Fields) {
 				s.Fields = holderFields
 			}
 		}
@@ -74,25 +74,15 @@ func stepsToEndHolder(s *store.Step) int {
 		return 0
 	case store.IsSession(s.Path):
 		return 1
-	case hasEntryName(s.Path):
+	case ctl.HasEntryName(s.Path):
 		return 2
 	}
 	return 0
 }
 
-// sessionLen is the length of a generated name of a session.
-const sessionLen = 26
-
-// hasEntryName reports whether a file is named after a generated session, as a queue entry is. A chosen name would
-// prove nothing: the session web can own /hosts/web-1. Few paths need the regular expression of ctl.LockByName.
-func hasEntryName(file string) bool {
-	name := file[strings.LastIndexByte(file, '/')+1:]
-	return len(name) > sessionLen && name[sessionLen] == '-' && ctl.LockByName(file) != ""
-}
-
 // isLinkOfEntry reports whether a file ties a queue entry to its session. Another link could end the entry.
 func isLinkOfEntry(file string) bool {
-	return strings.HasPrefix(file, ctl.Links+"/") && hasEntryName(file)
+	return strings.HasPrefix(file, ctl.Links+"/") && ctl.HasEntryName(file)
 }
 
 func setsFile(steps []store.Step, file string) bool {
@@ -136,7 +126,7 @@ func (w *Write) holdersNeedSync(v store.View, steps []store.Step) bool {
 			if !setsFile(steps, ctl.Linked(s.Path)) {
 				return true
 			}
-		case hasEntryName(s.Path):
+		case ctl.HasEntryName(s.Path):
 			if _, rev := v.Get(s.Path); rev == store.Missing {
 				return true
 			}
@@ -233,7 +223,7 @@ func (w *Write) planHolders(v store.View, steps []store.Step) (added []store.Ste
 					return nil, 0, &store.StepError{Step: i, Err: e.refusal()}
 				}
 			}
-		case hasEntryName(s.Path):
+		case ctl.HasEntryName(s.Path):
 			e, ok := w.heldByOther(v, s.Path, s)
 			if !ok {
 				continue
@@ -278,7 +268,7 @@ func (w *Write) heldInRange(v store.View, s *store.Step) (e otherEntry, ok bool)
 	sender, step := *w, *s
 	v.Search(store.Search{Glob: links.OnlyBelow(), From: r.From, To: r.To}, func(link *store.File) bool {
 		file := ctl.Linked(link.Path)
-		if hasEntryName(file) && r.Contains(file) {
+		if ctl.HasEntryName(file) && r.Contains(file) {
 			e, ok = sender.heldByOther(v, file, &step)
 		}
 		return !ok

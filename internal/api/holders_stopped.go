@@ -18,7 +18,7 @@ func (w *Write) stoppedSessions(steps []store.Step) (sessions []string) {
 		return nil
 	}
 	for i := range steps {
-		if s := &steps[i]; s.Kind == store.Del && store.IsSession(s.Path) && hasEntryName(s.Path+"-1") {
+		if s := &steps[i]; s.Kind == store.Del && store.IsSession(s.Path) && ctl.HasEntryName(s.Path+"-1") {
 			sessions = append(sessions, path.Base(s.Path))
 		}
 	}
@@ -63,7 +63,7 @@ func (w *Write) planStopped(v store.View, steps []store.Step) (added []store.Ste
 func leftLocks(v store.View, ended map[string]bool) (deletions []store.Step) {
 	for session := range ended {
 		for lock, rev := range v.Owned(store.OldLockDir, session) {
-			if !hasEntryName(lock) { // another session can take this path before the write, so the step has a revision
+			if !ctl.HasEntryName(lock) { // another session can take this path before the write, so the step has a revision
 				deletions = append(deletions, store.Step{Kind: store.Del, Path: lock, Rev: rev})
 			}
 		}
@@ -72,7 +72,7 @@ func leftLocks(v store.View, ended map[string]bool) (deletions []store.Step) {
 	links, _ := store.CompileGlob(ctl.Links + "/**") // the pattern is valid
 	v.Walk(links, func(link string, value []byte, _ int64) bool {
 		session, _, _ := strings.Cut(path.Base(link), "-")
-		if owner := ctl.SessionOfLink(string(value)); ended[session] && hasEntryName(link) && (owner == session || owner == "") {
+		if owner := ctl.SessionOfLink(string(value)); ended[session] && ctl.HasEntryName(link) && (owner == session || owner == "") {
 			deletions = append(deletions, store.Step{Kind: store.Del, Path: ctl.Linked(link), Rev: store.Clobber})
 		}
 		return true

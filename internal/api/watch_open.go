@@ -32,7 +32,7 @@ type OpenedWatch struct {
 // Close ends the watch.
 func (w OpenedWatch) Close() { w.Watch.Close() }
 
-// OpenWatch begins a client's watch. It is the only way for a port to do so.
+// OpenWatch begins a watch that a client has asked for, at any port.
 //
 // The watch ends with rights.ErrChanged when the set of its files that the user may read changes. Otherwise it
 // could go on after it has hidden a change that the user may now read. A client resumes a watch by opening a

@@ -87,6 +87,16 @@ func LockByName(file string) string {
 	return ""
 }
 
+// GeneratedNameLen is the length of a session's generated name.
+const GeneratedNameLen = 26
+
+// HasEntryName reports whether a file is named after a generated session, as a queue entry is. A chosen name would
+// prove nothing: the session web can own /hosts/web-1. Few paths need the regular expression of LockByName.
+func HasEntryName(file string) bool {
+	name := file[strings.LastIndexByte(file, '/')+1:]
+	return len(name) > GeneratedNameLen && name[GeneratedNameLen] == '-' && LockByName(file) != ""
+}
+
 // IsStray reports whether a file in a lock's directory is there by mistake, so that no program holds the lock
 // through it. link is the value of its file in Links, or "". The entry of a revoked session has a TTL instead of
 // a session, but is not stray, because its holder may still run.

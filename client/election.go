@@ -196,13 +196,13 @@ func (e *Election) wrapError(err error) error { return fmt.Errorf("election %s: 
 // and Run may wait for that.
 func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Context, l *Leadership) error) error {
 	given := ctx
-	ctx, end := e.client.beginRun(ctx)
+	ctx, open, end := e.client.beginRun(ctx)
 	defer end()
 
 	for round := 0; retry.Sleep(ctx, retry.Backoff(round, time.Second)); round++ {
 		begun := time.Now()
-		last, err := e.runTerm(ctx, value, f)
-		if last && !errors.Is(context.Cause(ctx), ErrClosed) {
+		last, err := e.runTerm(ctx, open, value, f)
+		if last {
 			return e.wrapError(err)
 		}
 		if time.Since(begun) > retry.StableAfter {
@@ -217,9 +217,9 @@ func (e *Election) Run(ctx context.Context, value []byte, f func(ctx context.Con
 	return e.wrapError(cmp.Or(given.Err(), ErrClosed))
 }
 
-// runTerm takes part in the election once. last is true if Run must return err.
+// runTerm takes part in the election once. last is true if Run must return err. Close ends open.
 func (e *Election) runTerm(
-	ctx context.Context,
+	ctx, open context.Context,
 	value []byte,
 	f func(context.Context, *Leadership) error,
 ) (last bool, err error) {
@@ -241,11 +241,8 @@ func (e *Election) runTerm(
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(l.Context(), func() { end(l.Err()) })()
-	defer context.AfterFunc(ctx, func() {
-		if errors.Is(context.Cause(ctx), ErrClosed) {
-			l.stop(ErrClosed) // f may wait for l.Done. The queue entry stays until the session ends
-		}
-	})()
+	// f may wait for l.Done. The queue entry stays until the session ends.
+	defer context.AfterFunc(open, func() { l.stop(ErrClosed) })()
 	err = f(ctx, l)
 	return err != nil && l.isHeld(ctx), err
 }

@@ -18,23 +18,29 @@ type electionRuns struct {
 	closed chan struct{}                               // nil before Close; closed after the disconnection
 }
 
-// beginRun returns a context that Close ends with the cause ErrClosed. The caller must call end after it has
-// resigned. If the client is closed, the context has ended already.
-func (s *shared) beginRun(ctx context.Context) (_ context.Context, end func()) {
+// beginRun returns two contexts that Close ends: run, which derives from ctx and then has the cause ErrClosed,
+// and open, which outlasts ctx. If the client is closed, both have ended already. The caller must call end
+// after it has resigned.
+func (s *shared) beginRun(ctx context.Context) (run, open context.Context, end func()) {
 	r := &s.runs
-	ctx, stop := context.WithCancelCause(ctx)
+	ctx, endRun := context.WithCancelCause(ctx)
+	open, endOpen := context.WithCancel(context.Background())
+	stop := func(cause error) {
+		endOpen()
+		endRun(cause)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed != nil {
 		stop(ErrClosed)
-		return ctx, func() {}
+		return ctx, open, func() {}
 	}
 	if r.stops == nil {
 		r.stops = make(map[context.Context]context.CancelCauseFunc)
 	}
 	r.stops[ctx] = stop
 
-	return ctx, func() {
+	return ctx, open, func() {
 		stop(nil)
 		r.mu.Lock()
 		delete(r.stops, ctx)

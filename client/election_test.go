@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -150,6 +151,53 @@ func TestElectionRun(t *testing.T) {
 		c.Close()
 		err = e.Run(shortContext(t), nil, nil)
 		assert.T(t, errors.Is(err, ErrClosed), err)
+		noneLeft(t)
+	})
+}
+
+// Close ends a leadership also if the context of Run has ended before.
+func TestCloseAfterEndOfContextStopsLeader(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		node := startCluster(t, 1, steadyConfig())[0]
+		c := dialClient(t, Config{}, node.Started.Addr)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		err := c.Election("/leader").Run(ctx, nil, func(_ context.Context, l *Leadership) error {
+			cancel()
+			c.Close()
+			assert.Equal(t, ErrClosed, l.Err())
+			return nil
+		})
+		assert.T(t, errors.Is(err, context.Canceled), err)
+		noneLeft(t)
+	})
+}
+
+// However Close and several calls of Run interleave, each call resigns, and Close does not reach its time limit.
+func TestCloseDuringStartOfRuns(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		node := startCluster(t, 1, steadyConfig())[0]
+		for delay := time.Duration(0); delay < time.Second; delay = 2*delay + 50*time.Microsecond {
+			c := dialClient(t, Config{}, node.Started.Addr)
+			var calls sync.WaitGroup
+			for range 3 {
+				calls.Go(func() {
+					err := c.Election("/leader").Run(t.Context(), nil, func(_ context.Context, l *Leadership) error {
+						<-l.Done()
+						return nil
+					})
+					assert.T(t, errors.Is(err, ErrClosed), err)
+				})
+				calls.Go(func() {
+					time.Sleep(delay)
+					begun := time.Now()
+					c.Close()
+					assert.T(t, time.Since(begun) < resignWait, delay)
+				})
+			}
+			calls.Wait()
+			assert.Equal(t, 0, node.countWaiting("/leader"), delay)
+		}
 		noneLeft(t)
 	})
 }

@@ -18,6 +18,7 @@ import threading
 import time
 from pathlib import Path
 from typing import Callable
+from unittest import mock
 from urllib.parse import parse_qsl, urlsplit
 
 from first_node import begin_at_first
@@ -176,9 +177,17 @@ def check_proxy_without_post(node: Node, _: Path) -> None:
 
 def check_proxy_without_route(node: Node, _: Path) -> None:
     """If only the shared stream times out, twice, a mirror has its own for good."""
-    node.checks, node.answer_post = True, lambda: skip(20) or 503
+    is_open = threading.Event()
+
+    def time_out() -> int:
+        is_open.wait()  # An opening mirror has a request of its own under way, whose time the skip would use up too.
+        skip(20)
+        return 503
+
+    node.checks, node.answer_post = True, time_out
     db = doozer.Client(node.url, timeout=20)
-    with db.mirror("/m/*") as mirror:
+    with mock.patch("doozer._watch.ACCEPT_TIME", 0), db.mirror("/m/*") as mirror:
+        is_open.set()
         await_true(lambda: len(node.watches) == 3)
         assert mirror.wait(node.change("/m/a", "2"))["/m/a"].text == "2"
     skip(3600)

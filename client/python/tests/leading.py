@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import logging
+import os
 import queue
 import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable
+from unittest import mock
 
 import doozer
 
@@ -172,6 +175,75 @@ async def check_left_tasks() -> None:
         assert not any([await job.join(0) for job in session._jobs]) and detached.cancel() and other.cancel()
 
 
+async def check_stop_from_within() -> None:
+    """The work, or a task of it, closes the session or the client, or cancels the call of lead and awaits it. The call ends each time."""
+
+    async def close_session(leadership: doozer.AsyncLock) -> None:
+        await leadership.session.close()
+
+    async def close_client(_: doozer.AsyncLock) -> None:
+        await db.close()
+
+    async def cancel_call(_: doozer.AsyncLock) -> None:
+        call.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await call
+
+    async def cancel_and_gather(_: doozer.AsyncLock) -> None:
+        call.cancel()
+        await asyncio.gather(call, return_exceptions=True)
+
+    async def await_call_in_cleanup(_: doozer.AsyncLock) -> None:
+        call.cancel()
+        try:
+            await asyncio.Future()
+        finally:
+            await asyncio.sleep(0)
+            await asyncio.gather(call, return_exceptions=True)
+
+    async def work(leadership: doozer.AsyncLock) -> None:
+        if stoppers:
+            raise KeyError("the second term")
+        stoppers.append(asyncio.create_task(stop(leadership)) if in_task else asyncio.current_task())
+        await (asyncio.Future() if in_task else stop(leadership))
+
+    for stop in close_session, close_client, cancel_call, cancel_and_gather, await_call_in_cleanup:
+        for in_task in True, False:
+            stoppers: list[Any] = []
+            async with doozer.AsyncClient(URL, timeout=60) as db:
+                call = asyncio.create_task(db.lead("/within", work, lease=LEASE))
+                await asyncio.wait([call], timeout=60)
+                if not call.done():  # asyncio.run would wait for the call without limit
+                    print("lead has not ended:", stop.__name__, in_task, flush=True)
+                    os._exit(1)
+                assert call.cancelled() or isinstance(call.exception(), KeyError) == (stop is close_session)
+                assert not admin.list("/within") and (await asyncio.wait(stoppers, timeout=60))[0]
+
+
+async def check_stubborn_task() -> None:
+    """A task that ignores its cancellation delays the resignation, and the log names it."""
+    may_end, works = asyncio.Event(), asyncio.Event()
+
+    async def ignore_cancellation() -> None:
+        works.set()
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.Future()
+        await may_end.wait()
+
+    async def work(_: doozer.AsyncLock) -> None:
+        await asyncio.shield(asyncio.create_task(ignore_cancellation()))
+
+    with mock.patch("doozer._term_tasks.SLOW_STOP", 0), mock.patch("doozer._term_tasks.log") as log:
+        async with doozer.AsyncClient(URL, timeout=60) as db:
+            call = asyncio.create_task(db.lead("/stubborn", work, lease=LEASE))
+            await works.wait()
+            call.cancel()
+            await asyncio.to_thread(until, lambda: "ignore_cancellation" in str(log.warning.call_args))
+            assert await db.leader("/stubborn")
+            may_end.set()
+            await asyncio.wait([call])
+
+
 async def deny() -> None:
     """Fail as a write does that a rule forbids."""
     await asyncio.sleep(0)
@@ -218,6 +290,7 @@ logging.getLogger("doozer").setLevel(logging.ERROR)
 with doozer.Client(URL, timeout=60) as admin, ThreadPoolExecutor() as pool:
     for check in check_terms, check_close, check_errors:
         check(pool)
-    for async_check in [check_tasks, check_left_tasks, *([check_groups] if hasattr(asyncio, "TaskGroup") else [])]:
+    async_checks = [check_tasks, check_left_tasks, check_stop_from_within, check_stubborn_task]
+    for async_check in async_checks + ([check_groups] if hasattr(asyncio, "TaskGroup") else []):
         asyncio.run(async_check(), debug=False)
 print("all is well")

@@ -23,7 +23,7 @@ from ._connection import READ_SIZE, poller_of, tls_name
 from ._errors import OUTAGES
 from ._lookup import Address, Lookup
 from ._runtime import Alarm, Bell, Connection, Job, Runtime, Signal, T, Work, no_alarm, slices
-from ._term_tasks import list_tasks, stop_tasks, tasks_belong_to
+from ._term_tasks import stop_term, tasks_belong_to
 from ._timeouts import LONGEST_ATTEMPT
 from ._tls import Tls
 
@@ -466,7 +466,7 @@ class Tasks(Runtime):
     def call_later(self, seconds: float, call: Callable[[], object]) -> None:
         asyncio.get_running_loop().call_later(seconds, call)
 
-    def _begin(self, work: Work[T], name: str, term: object = None) -> asyncio.Future[T]:
+    def _begin(self, work: Work[T], name: str, term: object = None) -> asyncio.Task[T]:
         with tasks_belong_to(term):
             task = asyncio.get_running_loop().create_task(work, name=name)
         self._keep(task)
@@ -511,11 +511,11 @@ class Tasks(Runtime):
         The term then ends in this order: announce_end is called, the task is stopped, and the tasks that it has left behind are stopped.
         """
         task, ending = self._begin(work, "doozer-work", term), self._begin(end, "doozer-work-end")
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # or asyncio would log the error as never retrieved
+        caller = asyncio.current_task()
 
         async def stop() -> None:
-            listed = list_tasks(term)
-            await _Task(task).stop()
-            await stop_tasks(term, listed)
+            await stop_term(term, task, caller)
             await _Task(ending).stop()
 
         try:
@@ -523,7 +523,7 @@ class Tasks(Runtime):
         finally:
             announce_end()
             await self.finish(stop())
-        if not task.cancelled():
+        if task.done() and not task.cancelled():
             task.result()
 
     async def stop_jobs(self, name: str) -> None:

@@ -14,20 +14,18 @@ import (
 
 // The checks in this file find secrets that differ from what their author meant.
 
-// These are parts of the expression unexpanded.
-const (
-	oneCase   = `([A-Z_][A-Z0-9_]*|[a-z_][a-z0-9_]*)`            // a name in upper or in lower case
-	reference = `(` + oneCase + `([-./]` + oneCase + `)*|.* .*)` // such names, or a text with a blank
-)
+// reference matches the inside of a reference's brackets: a name, or a text with a blank.
+const reference = `([\w./-]+|.* .*)`
 
 var (
 	// unitSetting matches the directives by which a systemd unit loads secrets from other files.
 	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
 
 	// unexpanded matches a secret that is one whole reference of a shell, a template or the manual, and
-	// so was meant to be replaced. A generator gives no blanks, and mixes the cases with its punctuation.
-	unexpanded = regexp.MustCompile(`^(\$` + oneCase + `|\$\{` + oneCase + `(:?[-?=].*)?\}|\$\(` + reference + `\)|` +
-		"`" + reference + "`|<" + reference + `>|\$?\{\{(` + reference + `|(\.\w+)+)\}\})$`)
+	// so was meant to be replaced. A random secret can begin with $, so a name without brackets has to be
+	// in one case.
+	unexpanded = regexp.MustCompile(`^(\$([A-Z_][A-Z0-9_]*|[a-z_][a-z0-9_]*)|\$\{` + reference + `(:?[-?=].*)?\}|` +
+		`\$\(` + reference + "\\)|`" + reference + "`|<" + reference + `>|\$?\{\{` + reference + `\}\})$`)
 
 	// joinedSecret matches a secret to which another one was appended without a line feed.
 	joinedSecret = regexp.MustCompile(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)

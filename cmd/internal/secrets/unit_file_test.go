@@ -74,6 +74,7 @@ func TestLinesThatSetAnotherSecret(t *testing.T) {
 		"$hush": "Nothing expands", "<hush>": "Nothing expands", "{{ hush }}": "Nothing expands",
 		"$HUSH_V2": "Nothing expands", "'${hush:-x}'": "Nothing expands", "<new hush>": "Nothing expands",
 		"'{{.Values.hush}}'": "Nothing expands", "'<hush9!Kq>'": "", "'$hushKq2'": "", "'a${hush}K'": "", "'`hush#K`'": "",
+		"'${hushKey}'": "Nothing expands", "'$(hushKey)'": "Nothing expands", "'${var.hush}'": "Nothing expands",
 		"hush # note": "single quotes", "hush;": "single quotes", `hush\a`: "single quotes",
 		"": "is empty", "hush\nDOOZER_RWSECRET=b": "secrets:2: DOOZER_RWSECRET is set twice",
 		"hush\nEnvironmentFile=/more": "only in a unit",

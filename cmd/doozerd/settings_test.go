@@ -89,6 +89,15 @@ func TestHarmlessVariables(t *testing.T) {
 	assert.Equal(t, nil, err)
 }
 
+// The variables of a Service named doozerd-cluster begin like the variable of a setting.
+func TestServiceHidesNoSetting(t *testing.T) {
+	t.Setenv("DOOZERD_CLUSTER_PORT", "tcp://127.0.0.9:8046")
+	t.Setenv("DOOZERD_CLUSTER_NAME", "shop")
+	opt, err := parseSettings(nil, io.Discard)
+	assert.Equal(t, nil, err)
+	assert.T(t, opt.given["cluster-name"])
+}
+
 // -check reports errors, and begins no node. A port in use is an error, unless a doozerd has it:
 // then the check comes before a restart.
 func TestCheck(t *testing.T) {

@@ -101,10 +101,11 @@ func (p Places) readEnviron(fs *flag.FlagSet) (found []Setting, err error) {
 		value := textfile.Value(text)
 		name, ours := strings.CutPrefix(variable, p.Prefix)
 		switch {
-		case !ours || value == "" || variables.Environ(p.Environ).IsOfLink(variable):
+		case !ours || value == "":
 		case flags[name] != "":
 			s := Setting{flags[name], value, variable}
 			found, err = append(found, s), cmp.Or(err, checkComment(s, text))
+		case variables.Environ(p.Environ).IsOfLink(variable): // a Service doozerd-cluster must not hide DOOZERD_CLUSTER_NAME
 		case slices.Contains(variables.Settings(), "DOOZER_"+name):
 			return nil, fmt.Errorf("%s: there is no such setting: is it DOOZER_%s?", variable, name)
 		default:

@@ -33,7 +33,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ha/doozer/internal/text/secretenv"
+	"github.com/ha/doozer/internal/text/variables"
 )
 
 // opensslSettings is the variable that names OpenSSL's configuration file. Unless the caller sets it,
@@ -103,8 +103,8 @@ func main() {
 		exitWith(b.publishSummaries())
 	}
 
-	for _, secret := range []string{secretenv.RWVariable, secretenv.ROVariable, secretenv.UserVariable} {
-		os.Unsetenv(secret) // the clusters have their own, or none
+	for _, name := range variables.Settings() {
+		os.Unsetenv(name) // the clusters have their own addresses and secrets
 	}
 	if os.Getenv(opensslSettings) == "" {
 		os.Setenv(opensslSettings, os.DevNull)

@@ -242,7 +242,8 @@ func ProcessLabel(program string) string {
 // out of the exported fields: see [Config.Revealed].
 //
 // Blanks, newlines and quotes around a value are ignored, because some programs that set variables
-// keep them.
+// keep them. WithEnv cannot tell an empty variable from an unset one. For the environment of the
+// process, use [Config.FromEnv], which refuses an empty variable for the secret or the CA.
 func (cfg Config) WithEnv(getenv func(key string) string) Config {
 	return cfg.Revealed().withEnv(getenv).hideLoaded(cfg)
 }

@@ -179,7 +179,7 @@
 // logs in again. After a refused login it waits a second, in which denied requests fail at once.
 //
 // Config.TLS turns on TLS. An address can have only the name of a cluster ("doozer:?cn=shop"): the
-// client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.WithEnv]
+// client then asks a name service for its nodes (see Config.Boot). [DialEnv] and [Config.FromEnv]
 // take all of this from the environment, as the command-line tools do. The package does not use the
 // environment otherwise.
 //

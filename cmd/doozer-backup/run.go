@@ -131,7 +131,7 @@ func (cfg *runConfig) checkAndRun(ctx context.Context, e *env, fs *flag.FlagSet,
 	}
 	if cfg.member {
 		cfg.setMemberDefaults(fs)
-		cfg.addr, err = clientfile.Given{Addr: cfg.addr, Getenv: os.Getenv}.ChooseWithoutFile()
+		cfg.addr, err = clientfile.Given{Addr: cfg.addr, Getenv: os.Getenv, Variables: os.Environ()}.ChooseWithoutFile()
 	} else {
 		err = cfg.chooseCluster(e)
 	}

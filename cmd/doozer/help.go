@@ -76,7 +76,7 @@ func helpTopics() []cli.Topic {
 				{Name: "DOOZER_URI", Text: "the address of -a, with its secret, unless a default client file applies"},
 				{Name: "DOOZER_CLIENT_FILE", Text: "the file of -client-file"},
 				{Name: "DOOZER_INHERITED_FILE", Text: "doozer's client file, as a default that the command can override"},
-				{Name: "DOOZER_INHERITED_URI", Text: "doozer's address, which yields to the command's own client file"},
+				{Name: "DOOZER_INHERITED_URI", Text: "doozer's address without its secret; the command's own client file overrides it"},
 				{Name: "DOOZER_LOCK_TOKEN", Text: "the fencing token (lock, elect)"},
 				{Name: "DOOZER_LOCK_FILE", Text: "the file that holds the lock (lock, elect)"},
 				{Name: "DOOZER_SESSION", Text: "the name of the session (session, lock, elect)"},

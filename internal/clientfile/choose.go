@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/ha/doozer/internal/text/hostport"
@@ -31,8 +32,12 @@ const uriVariable = "DOOZER_URI"
 const inheritedVariable = "DOOZER_INHERITED_FILE"
 
 // inheritedURI has the address that a parent doozer process has chosen. While uriVariable has the same
-// value, it comes from the parent, and yields to a client file that the child names.
+// address, it comes from the parent, and yields to a client file that the child names.
 const inheritedURI = "DOOZER_INHERITED_URI"
+
+// secretOption matches the secret in an address. inheritedURI lacks it, so that a script can withhold the
+// secret from a program by unsetting uriVariable.
+var secretOption = regexp.MustCompile(`sk=[^&]*`)
 
 const defaultAddr = "127.0.0.1:" + proto.DefaultPort
 
@@ -104,6 +109,9 @@ func (g Given) chooseUnchecked() (addr string, f *File, err error) {
 
 // ChooseWithoutFile returns the address to dial for a program that uses no client file.
 func (g Given) ChooseWithoutFile() (string, error) {
+	if g.Addr == "" && g.Variables.IsEmpty(uriVariable) {
+		return "", errEmpty(uriVariable)
+	}
 	addr, urls := splitURLs(g.addresses())
 	if addr == "" && len(urls) > 0 && g.Addr == "" {
 		return "", errors.New(uriVariable + " has only URLs, and this program does not use HTTP: add a node's " +
@@ -159,7 +167,7 @@ func (g Given) fileInVariable() string {
 // hasOwnURI reports whether uriVariable has a value that does not come from a parent doozer process.
 func (g Given) hasOwnURI() bool {
 	uri := g.value(uriVariable)
-	return uri != "" && uri != g.value(inheritedURI)
+	return len(textfile.List(uri)) > 0 && secretOption.ReplaceAllString(uri, "") != g.value(inheritedURI)
 }
 
 // Environ returns the changes of the environment with which a child process reaches the same cluster with
@@ -184,8 +192,8 @@ func (g Given) Environ(f *File) []string {
 	if f != nil && !f.listsAny(uri) {
 		uri = "" // it is the address of a parent, and the file has won
 	}
-	chosen := uri
-	if chosen == "" {
+	chosen := secretOption.ReplaceAllString(uri, "")
+	if uri == "" {
 		chosen = f.Addr()
 	}
 	return []string{

@@ -63,7 +63,7 @@ func (g Given) checkUnknown(f *File) error {
 	usesDefault := g.Path == "" && g.value(Variable) == "" && (g.addresses() == "" || f != nil && f.Secret != "")
 	if name := g.Variables.Unknown(); usesDefault && name != "" {
 		return EnvironmentError(fmt.Sprintf("there is no variable %q, so a default would choose the cluster or the "+
-			"login: rename or unset it, or set %s or %s", name, Variable, uriVariable))
+			"login: rename or unset it, or name a client file in %s", name, Variable))
 	}
 	return nil
 }

@@ -56,7 +56,8 @@ async function chooseFile(files: Files, process: Process): Promise<ClientFile | 
   const inherited = variable(process, "DOOZER_INHERITED_FILE");
   // If a parent doozer process has set both variables, the file is only a default.
   const named = variable(process, "DOOZER_CLIENT_FILE") === inherited ? "" : variable(process, "DOOZER_CLIENT_FILE");
-  const hasOwnURI = addresses.length > 0 && variable(process, "DOOZER_URI") !== variable(process, "DOOZER_INHERITED_URI");
+  // A parent records its address without the secret.
+  const hasOwnURI = addresses.length > 0 && variable(process, "DOOZER_URI").replace(/sk=[^&]*/g, "") !== variable(process, "DOOZER_INHERITED_URI");
   if (!named && !hasOwnURI) {
     refuseEmpty(process, "DOOZER_CLIENT_FILE");
     // Other parents empty DOOZER_URI in place of removing it.
@@ -90,9 +91,9 @@ async function readInherited(files: Files, process: Process, path: string): Prom
   return await ClientFile.read(files, process, path);
 }
 
-/** Throws if a variable is set, but has no value. */
+/** Throws if a variable is set, but has no value, or only commas. */
 function refuseEmpty(process: Process, name: string): void {
-  if (process.env[name] !== undefined && !variable(process, name)) throw new Error(`${name} is empty: give it a value, or unset it`);
+  if (process.env[name] !== undefined && splitAddresses(variable(process, name)).length === 0) throw new Error(`${name} is empty: give it a value, or unset it`);
 }
 
 /** Throws for an unknown variable of Doozer, which may have been meant to replace the default file. */
@@ -102,7 +103,7 @@ function refuseUnknown(process: Process): void {
   const isOfLink = (name: string): boolean => links.some((link) => name.startsWith(link) && linkSuffix.test(name.slice(link.length)));
   const unknown = names.find((name) => /^\ufeff?DOOZER_/i.test(name) && !known.test(name) && !isOfLink(name));
   if (unknown === undefined) return;
-  const advice = "rename or unset it, or set DOOZER_CLIENT_FILE or DOOZER_URI";
+  const advice = "rename or unset it, or name a client file in DOOZER_CLIENT_FILE";
   throw new Error(`there is no variable "${unknown}", so a default would choose the cluster or the login: ${advice}`);
 }
 

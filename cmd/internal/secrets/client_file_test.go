@@ -21,6 +21,7 @@ import (
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/memcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
+	"github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/peer"
 )
 
@@ -106,6 +107,11 @@ func TestCommandInheritsOnlyTLSFlags(t *testing.T) {
 	_, err = file.Choose("other.invalid", &client.Files{CA: "ca.pem"})
 	assert.T(t, err == nil && slices.Contains(file.Environ(), "DOOZER_TLSCA=ca.pem"), err)
 	assert.T(t, !slices.Contains(file.Environ(), "DOOZER_TLSCERT="))
+
+	// A script that unsets DOOZER_URI withholds the secret from its programs.
+	_, err = file.Choose("doozer:?sk=hush&ca=other.invalid", new(client.Files))
+	rest := variables.Environ(file.Environ()).With("DOOZER_URI=")
+	assert.T(t, err == nil && !strings.Contains(strings.Join(rest, " "), "hush"), err)
 }
 
 func TestCopiesPreferOpenReads(t *testing.T) {

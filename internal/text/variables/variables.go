@@ -14,10 +14,11 @@ import (
 // Environ is an environment, in the form of os.Environ.
 type Environ []string
 
-// IsEmpty reports whether a variable is set, but has no value: see textfile.Value.
+// IsEmpty reports whether a variable is set, but has no value: see textfile.Value. A list without
+// entries, as from "$A,$B", is no value either.
 func (e Environ) IsEmpty(name string) bool {
 	value, isSet := e.lookup(name)
-	return isSet && value == ""
+	return isSet && len(textfile.List(value)) == 0
 }
 
 func (e Environ) lookup(name string) (value string, isSet bool) {

@@ -56,7 +56,8 @@ def _choose_file() -> ClientFile | None:
     addresses, named, inherited = _addresses_in("DOOZER_URI"), _variable("DOOZER_CLIENT_FILE"), _variable("DOOZER_INHERITED_FILE")
     if named == inherited:  # A parent doozer process has set both, so the file is only a default.
         named = ""
-    has_own_uri = bool(addresses) and _variable("DOOZER_URI") != _variable("DOOZER_INHERITED_URI")
+    # A parent records its address without the secret.
+    has_own_uri = bool(addresses) and re.sub("sk=[^&]*", "", _variable("DOOZER_URI")) != _variable("DOOZER_INHERITED_URI")
     if not named and not has_own_uri:
         _refuse_empty("DOOZER_CLIENT_FILE")
         if not inherited or _variable("DOOZER_INHERITED_URI"):  # Other parents empty DOOZER_URI in place of removing it.
@@ -90,9 +91,9 @@ def _read_inherited(path: str) -> ClientFile:
 
 
 def _refuse_empty(*names: str) -> None:
-    """Raise ValueError if one of some variables is set, but has no value."""
+    """Raise ValueError if one of some variables is set, but has no value, or only commas."""
     for name in names:
-        if name in os.environ and not _variable(name):
+        if name in os.environ and not _addresses_in(name):
             raise ValueError(f"{name} is empty: give it a value, or unset it")
 
 
@@ -103,7 +104,7 @@ def _refuse_unknown() -> None:
     for name in names:
         is_of_link = any(name.startswith(link) and _LINK_SUFFIX.fullmatch(name, len(link)) for link in links)
         if name.lstrip("\ufeff").upper().startswith("DOOZER_") and not _KNOWN.fullmatch(name) and not is_of_link:
-            advice = "rename or unset it, or set DOOZER_CLIENT_FILE or DOOZER_URI"
+            advice = "rename or unset it, or name a client file in DOOZER_CLIENT_FILE"
             raise ValueError(f'there is no variable "{name}", so a default would choose the cluster or the login: {advice}')
 
 

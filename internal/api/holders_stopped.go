@@ -12,7 +12,7 @@ import (
 )
 
 // stoppedSessions returns the sessions that a write with Request_STOPPED deletes. It leaves out a chosen name,
-// by which no entry can be recognized: see hasEntryName.
+// by which no entry can be recognized: see ctl.HasEntryName.
 func (w *Write) stoppedSessions(steps []store.Step) (sessions []string) {
 	if w.Holder != proto.Request_STOPPED || rights.IsDryRun(steps) {
 		return nil

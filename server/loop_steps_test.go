@@ -37,6 +37,13 @@ func TestLongFieldsAreRefused(t *testing.T) {
 	longest := long[:4096]
 	c.send(a(walk).path("/d/*").page(longest, longest, "", proto.Page_COUNT))
 	c.expect("flags 3 rev 0 len 0")
+
+	longestSecret := strings.Repeat("a", 64<<10)
+	c = dial(t, guarded(t, longestSecret, "ro"))
+	c.send(a(present).value("ro")) // before a login, the limit holds for the whole frame
+	c.expect("flags 3")
+	c.send(a(present).value(longestSecret))
+	c.expect("flags 3")
 }
 
 // A user's rules can take long for a small request. A worker then answers it.

@@ -86,6 +86,8 @@ func TestStrangersTakeNoPlace(t *testing.T) {
 func TestOnlyWaitingTakesPlaces(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set(ctl.Sessions+"/s", "")
+	w.set(ctl.Sessions+"/holder", "")
+	w.set(ctl.Links+"/taken/first", "holder")
 	rev := w.set("/taken/first", "")
 	s, url := start(t, withLimits(w, 3, 1<<20))
 	for range 3 {

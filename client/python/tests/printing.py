@@ -101,7 +101,8 @@ with socket.create_server(("127.0.0.1", 0)) as silent:
     with doozer.Client("http://" + address, SECRET, timeout=0.1) as late:
         check(error_of(late.get, "/a"), error_of(late.set, "/a", "1"), health, error_of(health.run, 0.1))
 
-with tempfile.TemporaryDirectory() as directory:
+with tempfile.TemporaryDirectory(dir="/tmp") as directory:
+    Path(directory).chmod(0o755)  # Below a private directory, a file may have any mode.
     file, content = Path(directory, "client"), f"urls = {URL}\nsecret = {SECRET}\ntls = false\n".encode()
     file.touch(0o600)
     file.write_bytes(content)

@@ -274,13 +274,21 @@ func (m *commandModel) checkGuard(j *copyJob, before writeLog, approved fileStat
 		return before.of(file).last().by != nil && !isUndone(file)
 	})
 	m.require(!mustRefuse || r.status != 0 && len(writes) == 0, previewRule, "the guard missed %v", changed)
-	if r.status != statusChanged {
+	if r.status != statusChanged || j.leavesDenial(want) && strings.Contains(r.stderr, "-expose") {
 		return
 	}
 	m.require(len(changed) > 0, previewRule, "the guard refuses, and no file has changed")
 	for _, file := range changed {
 		m.require(strings.Contains(r.stderr, file), previewRule, "the guard does not name %s", file)
 	}
+}
+
+// leavesDenial reports whether a copy takes a file that bob cannot read to a path that he can. It is then refused
+// without -expose.
+func (j *copyJob) leavesDenial(want fileStates) bool {
+	return j.from != "" && slices.ContainsFunc(want.paths(), func(file string) bool {
+		return want[file].exists() && bob.mayRead(file) && !bob.mayRead(j.from+strings.TrimPrefix(file, j.to))
+	})
 }
 
 // written returns the paths at which the command writes.

@@ -152,12 +152,27 @@ func (m *commandModel) checkUndone(q undoRequest, before writeLog, now time.Time
 	switch {
 	case r.wasOvertaken, r.status != 0 && (r.fault == bySignal || r.fault == byOutage):
 		isRight = changes.isPartOf(o.changes)
+	case len(changes) == 0 && (r.status == statusChanged || r.status == statusRefused) && q.leavesDenial(before, now):
+		isRight = true
 	case r.status == statusRefused && (o.isLoose || isTooLarge):
 		isRight = len(changes) == 0
 	case o.isLoose && (r.status == statusChanged || r.status == statusReadOnly):
 		isRight = changes.isPartOf(o.changes)
 	}
 	m.require(isRight, undoRule, "got %v with status %d, want %v with one of %v", changes, r.status, o.changes, o.statuses)
+}
+
+// leavesDenial reports whether an undo may move a file that bob cannot read back to a path that he can. It is
+// then refused without -expose.
+func (q undoRequest) leavesDenial(log writeLog, now time.Time) bool {
+	for file, f := range q.files(log, now) {
+		if !bob.mayRead(file) && f.want != f.now && slices.ContainsFunc(f.writes, func(w *fileWrite) bool {
+			return w.mayHaveMoved || w.movedFrom != "" && bob.mayRead(w.movedFrom)
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkMoves checks that no transaction of an undo has removed a moved value from its target before

@@ -174,8 +174,8 @@ func tryGuides(s *shell) {
 	s.save("report.sh", printed.Block(s.t, election, "sending the report"))
 	s.save("stage.sh", printed.Block(s.t, configuration, "to promote", "git rev-parse --short HEAD", "echo 9f3c1e7"))
 	s.save("promote.sh", printed.Block(s.t, configuration, "doozer cp"))
-	s.save("guides.sh", printed.Block(s.t, configuration, "-save", "doozer user", "# doozer user", "export", "# export")+
-		printed.Block(s.t, configuration, "mkdir config", "git add", "# git add")+
+	s.save("guides.sh", printed.Block(s.t, configuration, "-save", "doozer user", "# doozer user")+
+		printed.Block(s.t, configuration, "mkdir config", "export", "# export", "git add", "# git add")+
 		"sh stage.sh\nsh promote.sh $(doozer rev) 9f3c1e7\n"+
 		printed.Block(s.t, election, "-save", "doozer user add", "# doozer user add")+
 		printed.Block(s.t, election, "echo never")+"sh report.sh\n")

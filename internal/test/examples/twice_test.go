@@ -25,7 +25,7 @@ var joins = regexp.MustCompile(`(?m)(^.*doozerd join .*\n)+`)
 // The second run of a page's setup succeeds, and changes neither the cluster nor a local file.
 func TestSetupsRunTwice(t *testing.T) {
 	t.Parallel()
-	testenv.NeedsTool(t, "openssl")
+	testenv.NeedsTool(t, "git", "openssl")
 	printed.Scripts(t, repository, printed.InShell, func(setup printed.Setup, script string) {
 		t.Run(setup.Page, func(t *testing.T) {
 			t.Parallel()
@@ -60,7 +60,7 @@ func (s *shell) runOnMachines(name, script string) {
 	s.t.Helper()
 	network := s.host[:strings.LastIndex(s.host, ".")+1]
 	s.save("script.log", strings.ReplaceAll(readFile(s.t, "testdata/machines.sh")+script, "10.0.0.", network))
-	s.do(step{fmt.Sprintf(`HOME=$PWD REPOSITORY='%s' bash -e -o pipefail script.log >%s.log 2>&1; echo $?`,
+	s.do(step{fmt.Sprintf(`unset "${!GIT_@}"; HOME=$PWD REPOSITORY='%s' bash -e -o pipefail script.log >%s.log 2>&1; echo $?`,
 		s.inRepository("."), name), "0"})
 }
 

@@ -63,7 +63,10 @@ func shellSetups() []Setup {
 		{Page: "security.md", Blocks: []string{"doozer user", "client-file refresh"}},
 		{Page: "data-model.md"},
 		{Page: "etcd.md", Replace: []string{"./bin/doozer-etcd path", etcdPath, "doozer-etcd path", etcdPath}},
-		{Page: "guide-configuration.md", Blocks: []string{"user add"}},
+		{
+			Page: "guide-configuration.md", Blocks: []string{"user add", "mkdir config"},
+			Given: "git init; git config user.name Ann; git config user.email ann@example.com",
+		},
 		{Page: "guide-deployment.md"},
 		{Page: "guide-election.md"},
 		{Page: "moving.md", Blocks: []string{"kv.json", "dump.txt"}, Replace: []string{

@@ -13,7 +13,7 @@ var setupCommand = regexp.MustCompile(strings.Join([]string{
 	`doozer( -\S+ \S+)* (user (add|join|rule \S+ (read|write|none))|members add|put /ctl/\S+|add|import|client-file) `,
 	`doozer-(backup|etcd) import `,
 	`openssl (req |rand .*>)`,
-	`(^|sudo )install |systemctl (enable|daemon-reload)|>>?(client\b|\S*\.conf\b)`,
+	`(^|sudo )install |systemctl (enable|daemon-reload)|>>?(client\b|\S*\.conf\b|\.gitignore)`,
 	`helm (install|upgrade) |kubectl (create|apply|scale) `,
 }, "|"))
 

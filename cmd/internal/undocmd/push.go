@@ -167,10 +167,10 @@ func (cmd *Command) findCorrectedUndo(ctx context.Context, g *undo.Goal, since i
 		wanted[c.Path] = c.Want
 	}
 	if !slices.ContainsFunc(undone, func(c undo.Change) bool { return !wanted[c.Path].Equals(c.Is) }) {
-		cmd.report("the last push was undone for %s, and the source would repeat it", ListText(paths))
+		cmd.report("the last import was undone for %s, and the source would repeat it", ListText(paths))
 		return nil
 	}
-	cmd.report("the last push was undone for %s, and the source corrects it", ListText(paths))
+	cmd.report("the last import was undone for %s, and the source corrects it", ListText(paths))
 	return paths
 }
 

@@ -476,6 +476,6 @@ func (c *userChange) checkUnused(ctx context.Context, group string) error {
 	for _, u := range users[1:] {
 		names = append(names, u.Name)
 	}
-	return subcmd.Mismatchf(`%s has users, who could do nothing without it. First type "doozer user leave %[1]s %s"`,
+	return subcmd.Mismatchf(`%s has users, and a user whose group is missing loses all permissions. First type "doozer user leave %[1]s %s"`,
 		group, strings.Join(names, " "))
 }

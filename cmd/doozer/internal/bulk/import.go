@@ -41,8 +41,8 @@ var ImportVerb = subcmd.Verb{
 
 - Nothing is written if the input is invalid, or if a file exists with another
   value. -n keeps such a file. -f gives it the value and the TTL of the source.
-- A lasting file needs -f or -n too if its target has a TTL or a session, which
-  would delete it.
+- -f or -n is also needed if the stored file has a TTL or a session that the
+  source lacks, because the imported value would end with it.
 - A .json, .yaml or .yml file that parses is not replaced by a text that does
   not, or that repeats a key, without -force-invalid. -strict-all refuses such a
   text in new files too.
@@ -65,7 +65,7 @@ terminal, and prints the revision for the next -unchanged-since. See
 - -delete refuses /, and spares session files and files that you cannot see.
 - A failed checkout or export must not delete files. So -delete needs
   -force-empty for an empty source or subdirectory (a .gitkeep confirms the
-  latter), and -trust-lines for JSON lines.
+  latter), and -trust-lines to delete the files that JSON lines lack.
 - -unchanged-since creates no file if no node keeps that revision, because the
   file may have been deleted since.
 - After an undo, -unchanged-since refuses the same source, but accepts a

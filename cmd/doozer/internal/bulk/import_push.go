@@ -15,7 +15,7 @@ import (
 // addPushFlags adds the flags that make an import a push: see undocmd.Push.
 func (im *importer) addPushFlags(flags *flag.FlagSet) {
 	im.pushFlags.add(flags, "delete the files below <path> that the source lacks",
-		"the revision that the last push has printed, or 0 for the first")
+		"the revision that the last run has printed, or 0 for the first")
 	flags.BoolVar(&im.forceEmpty, "force-empty", false, "let -delete accept an empty source or subdirectory")
 	flags.BoolVar(&im.trustLines, "trust-lines", false, "let -delete accept JSON lines, which do not show if they are cut off")
 }

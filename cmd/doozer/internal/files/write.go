@@ -23,18 +23,19 @@ var PutVerb = subcmd.Verb{
 	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true, TakesLocks: true,
 	Force: replaceHelp,
 	Brief: "write a value to a file",
-	Help: `Writes the value unconditionally, and prints the new revision. The value - means
-standard input. For compare-and-set, use "doozer set".
+	Help: `Writes the value, whatever revision the file has, and prints the new revision.
+The value - means standard input. For compare-and-set, use "doozer set".
 
     $ doozer put /config/db/host 10.0.0.7
     19
 
 - Missing directories are created. No newline is added.
-- A quota that has the value already keeps its revision.
+- Below /ctl/quota, an unchanged value is not written again.
 - A file with a TTL needs -ttl to stay temporary, or -persistent to last.
   "doozer touch" starts its TTL again.
 - A file of a session needs -keep-session to end with it, or -persistent to
-  last. The command of session, lock or elect needs neither for its sessions.
+  last. A command that "doozer session", "lock" or "elect" runs needs neither
+  for the files of that session.
 - Write -- before a value that is or begins with a dash: "put /flags -- -v".
 - Only -f empties a file that has a value, since a failed command or an unset
   variable also yields nothing. White space alone counts as empty.

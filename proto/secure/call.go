@@ -100,6 +100,13 @@ func (k *Keys) Call(ctx context.Context, nc net.Conn, addr string) (net.Conn, er
 	return k.handshakeKeys().handshake(ctx, nc, addr, nodeHint)
 }
 
+// offeredCurves are the key exchanges that crypto/tls offers by default. If they are named, it computes no key share
+// on P-384, which is costly, and which no node chooses.
+var offeredCurves = []tls.CurveID{
+	tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024,
+	tls.X25519, tls.CurveP256, tls.CurveP384, tls.CurveP521,
+}
+
 // handshake does the client's side of a handshake. hints are further names for ALPN.
 func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string, hints ...string) (net.Conn, error) {
 	host, _, err := net.SplitHostPort(addr)
@@ -109,7 +116,7 @@ func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string, hints ..
 	}
 	cfg := k.tlsConfig(protocol)
 	cfg.NextProtos = append(cfg.NextProtos, hints...)
-	cfg.RootCAs, cfg.ServerName = k.authority, host
+	cfg.RootCAs, cfg.ServerName, cfg.CurvePreferences = k.authority, host, offeredCurves
 	conn := tls.Client(proto.NewWire(nc), cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		nc.Close()

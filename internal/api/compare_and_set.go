@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -40,6 +41,7 @@ const (
 
 // guard says how the node has checked one step for a deletion.
 type guard struct {
+	mustExist   string // the path, if the guard's own step requires a file there
 	step        int32
 	isAppended  bool // the guard has a step of its own
 	isReplaced  bool // the file is known to be deleted, so the client's step has become a check that must fail
@@ -122,6 +124,7 @@ func planGuards(v store.View, user *rights.User, steps []store.Step) (checks []s
 		if g.isAppended && isMissing {
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Missing})
 		} else if g.isAppended {
+			g.mustExist = strings.Clone(s.Path) // the port may reuse the memory of its request
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Clobber})
 		}
 
@@ -136,4 +139,24 @@ func planGuards(v store.View, user *rights.User, steps []store.Step) (checks []s
 		}
 	}
 	return checks, guards
+}
+
+// firstFailure returns the error of the first step that has failed in revision rev. err is the store's error,
+// with the number of the client's step. The store stops there, before it reaches the guards of earlier steps. So
+// it misses a file that was deleted after the node's plan, and the state before rev has to show that.
+func firstFailure(v store.View, rev int64, guards []guard, err error) error {
+	at, isOfStep := errors.AsType[*store.StepError](err)
+	before, ok := v.Before(rev)
+	if !isOfStep || !ok || IsRefusal(err) {
+		return err
+	}
+	for _, g := range guards {
+		if g.mustExist == "" || int(g.step) >= at.Step {
+			continue
+		}
+		if _, fileRev := before.Get(g.mustExist); fileRev == store.Missing {
+			return g.err()
+		}
+	}
+	return err
 }

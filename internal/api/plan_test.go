@@ -96,6 +96,23 @@ func TestFirstFailedStepIsBlamed(t *testing.T) {
 	})
 }
 
+// A node that lags behind the others plans a write before it has applied the deletion.
+func TestFirstFailedStepIsBlamedAfterAStalePlan(t *testing.T) {
+	atBothPorts(t, "", func(t *testing.T, n *recorder, send func(write) string) {
+		rev := n.Tree.View().Applied()
+		assert.Equal(t, "ok", send(only(set("/app/dir/x"))))
+		deletion, err := store.EncodeDel("/app/old", store.Clobber)
+		assert.Equal(t, nil, err)
+		n.mu.Lock()
+		n.rival = deletion
+		n.mu.Unlock()
+
+		w := only(step{"set", "/app/dir/y", rev, ""}, step{"set", "/app/old", rev, ""}, step{"set", "/app/dir/x", rev, ""}).withID()
+		assert.Equal(t, "REV_MISMATCH step 2: the file was deleted", send(w))
+		assert.Equal(t, "REV_MISMATCH step 2: the file was deleted", send(w), "a retry gets the same answer")
+	})
+}
+
 func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 	const (
 		holder, waiter = "HHHHHHHHHHHHHHHHHHHHHHHHHH", "WWWWWWWWWWWWWWWWWWWWWWWWWW"

@@ -270,7 +270,9 @@ func (open *OpenWrite) Settle(st *store.Store, mutation []byte, rev int64, err e
 	if IsRefusal(o.Err) {
 		o.RefusedPath, o.IsDryRun = audit.RefusedPath(mutation, o.Err), audit.IsDryRun(mutation, o.Err)
 	}
-	o.Err = open.forClient(o.Err)
+	if o.Err = open.forClient(o.Err); open.plan != nil {
+		o.Err = firstFailure(st.View(), o.Rev, open.plan.guards, o.Err)
+	}
 	return o
 }
 

@@ -175,6 +175,7 @@ type recorder struct {
 	mu      sync.Mutex
 	last    api.Proposal
 	audited []string
+	rival   []byte // a mutation that is applied between the next write's plan and its proposal
 }
 
 func newRecorder(t *testing.T, mode string) *recorder {
@@ -216,7 +217,12 @@ func newRecorder(t *testing.T, mode string) *recorder {
 func (n *recorder) Propose(ps []api.Proposal) {
 	n.mu.Lock()
 	n.last = ps[0]
+	rival := n.rival
+	n.rival = nil
 	n.mu.Unlock()
+	if rival != nil {
+		n.Append(rival)
+	}
 	n.Node.Propose(ps)
 }
 

@@ -14,7 +14,7 @@ const resignWait = 2 * cleanupLimit
 // renewals, the next leader would begin while the function of this one still works.
 type electionRuns struct {
 	mu     sync.Mutex
-	stops  map[context.Context]context.CancelCauseFunc // of the running calls
+	stops  map[context.Context]context.CancelCauseFunc // stops each running call of Election.Run, by its context
 	closed chan struct{}                               // nil before Close; closed after the disconnection
 }
 

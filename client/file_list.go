@@ -4,165 +4,232 @@ import (
 	"iter"
 	"slices"
 	"sort"
+	"sync/atomic"
 )
 
-// fileList is an immutable list of files, sorted by comparePaths and split into parts. A changed copy
-// shares the unchanged parts, so a change costs little more in a long list than in a short one.
+// fileList is an immutable list of files, sorted by comparePaths. It is a B-tree, of which a changed copy
+// shares all branches but those above the changed files. So the cost of a change is logarithmic.
+//
+// A deletion removes only empty branches, and merges none. The height is still logarithmic in the number of
+// insertions, because only a full branch is split.
 type fileList struct {
-	parts [][]File // consecutive runs of files; no part is empty
-	n     int      // the number of files
+	root *fileBranch // nil if there are no files
+	n    int         // the number of files
 }
 
-// maxPart is the maximum number of files in a part.
-const maxPart = 256
-
-// newFileList returns a list of files that are in order.
-func newFileList(files []File) (l fileList) {
-	l.add(files)
-	return l
+// fileNode is a file, or a branch with its first file.
+type fileNode struct {
+	first  *File
+	branch *fileBranch // nil if the node is the file itself
 }
 
-// add appends files in new parts. It may be called only while the list is being built.
-func (l *fileList) add(files []File) {
-	if last := len(l.parts) - 1; last >= 0 && len(l.parts[last])+len(files) <= maxPart/2 {
-		files = slices.Concat(l.parts[last], files)
-		l.n -= len(l.parts[last])
-		l.parts = l.parts[:last]
+// fileBranch is an inner node of a fileList.
+type fileBranch struct {
+	children []fileNode                    // from 1 to maxChildren nodes of equal height
+	tally    atomic.Pointer[instanceTally] // caches the result of fileNode.tally
+}
+
+// maxChildren is the maximum number of children of a branch.
+const maxChildren = 16
+
+// fileChange is the new state of a path.
+type fileChange struct {
+	path string
+	file *File // nil if the file is deleted
+}
+
+// newFileList returns a list of files that are in order. It keeps the pointers.
+func newFileList(files ...*File) fileList {
+	nodes := make([]fileNode, len(files))
+	for i, f := range files {
+		nodes[i].first = f
 	}
-	l.n += len(files)
-	// Split the files evenly, so that each part has room to grow.
-	for parts := (len(files) + maxPart - 1) / maxPart; parts > 0; parts-- {
-		n := len(files) / parts
-		l.parts = append(l.parts, slices.Clone(files[:n]))
-		files = files[n:]
-	}
+	return fileList{rootOf(nodes), len(files)}
 }
 
-// partOf returns the number of the part in which a path is, or would be.
-func (l *fileList) partOf(path string) int {
-	after := sort.Search(len(l.parts), func(i int) bool { return comparePaths(l.parts[i][0].Path, path) > 0 })
-	return max(after-1, 0)
+// rootOf returns the root of a tree with any number of nodes of equal height.
+func rootOf(nodes []fileNode) *fileBranch {
+	if len(nodes) == 0 {
+		return nil
+	}
+	for len(nodes) > maxChildren {
+		nodes = appendBranches(nil, nodes)
+	}
+	root := &fileBranch{children: nodes}
+	for len(root.children) == 1 && root.children[0].branch != nil {
+		root = root.children[0].branch
+	}
+	return root
+}
+
+// appendBranches appends as many branches as the children need. It splits them evenly, so that each branch has
+// room to grow.
+func appendBranches(nodes, children []fileNode) []fileNode {
+	count := (len(children) + maxChildren - 1) / maxChildren
+	for left := count; left > 0; left-- {
+		own := children[:len(children)/left]
+		if children = children[len(own):]; count > 1 {
+			own = slices.Clone(own) // a shared array would keep the files of replaced branches in memory
+		}
+		nodes = append(nodes, fileNode{own[0].first, &fileBranch{children: own}})
+	}
+	return nodes
+}
+
+// topNodes returns the children of the root.
+func (l *fileList) topNodes() []fileNode {
+	if l.root == nil {
+		return nil
+	}
+	return l.root.children
+}
+
+// indexOf returns the index of the last node that begins at or before a path, or 0 if there is none.
+func indexOf(nodes []fileNode, path string) int {
+	return sort.Search(len(nodes)-1, func(i int) bool { return comparePaths(nodes[i+1].first.Path, path) > 0 })
+}
+
+// find returns the file at a path, or nil.
+func (l *fileList) find(path string) *File {
+	for b := l.root; b != nil; {
+		n := b.children[indexOf(b.children, path)]
+		if b = n.branch; b == nil && n.first.Path == path {
+			return n.first
+		}
+	}
+	return nil
 }
 
 // from yields the files from a path on.
 func (l *fileList) from(path string) iter.Seq[File] {
-	return func(yield func(File) bool) {
-		for i, part := range l.parts[l.partOf(path):] {
-			if i == 0 {
-				n, _ := slices.BinarySearchFunc(part, path, compareToPath)
-				part = part[n:]
-			}
-			for _, f := range part {
-				if !yield(f) {
-					return
-				}
-			}
-		}
-	}
+	return func(yield func(File) bool) { yieldFrom(l.topNodes(), path, yield) }
 }
 
-func compareToPath(f File, path string) int { return comparePaths(f.Path, path) }
+// yieldFrom yields the files of nodes from a path on. It returns false if yield does.
+func yieldFrom(nodes []fileNode, path string, yield func(File) bool) bool {
+	if path != "" {
+		nodes = nodes[indexOf(nodes, path):]
+	}
+	for _, n := range nodes {
+		if n.branch != nil {
+			if !yieldFrom(n.branch.children, path, yield) {
+				return false
+			}
+		} else if (path == "" || comparePaths(n.first.Path, path) >= 0) && !yield(*n.first) {
+			return false
+		}
+		path = "" // all later nodes follow the path
+	}
+	return true
+}
 
 // withChanges returns a copy of the list with the changes applied. They must be sorted, with at most one
 // for each path.
-func (l *fileList) withChanges(changes []Event) fileList {
-	if len(l.parts) == 0 {
-		return newFileList(mergeChanges(nil, changes))
+func (l *fileList) withChanges(changes []fileChange) fileList {
+	nodes, added := changeNodes(l.topNodes(), changes)
+	return fileList{rootOf(nodes), l.n + added}
+}
+
+// changeNodes returns a copy of nodes with the changes applied, and by how many files that has grown. The copy
+// can have any length.
+func changeNodes(nodes []fileNode, changes []fileChange) (next []fileNode, added int) {
+	if len(nodes) == 0 || nodes[0].branch == nil {
+		next = changeFiles(nodes, changes)
+		return next, len(next) - len(nodes)
 	}
 
-	next := fileList{parts: make([][]File, 0, len(l.parts)+1)}
-	done := 0 // the number of parts of l that have been processed
+	next = make([]fileNode, 0, len(nodes))
 	for len(changes) > 0 {
-		i := l.partOf(changes[0].Path)
-		next.share(l.parts[done:i])
-		n := len(changes)
-		if i+1 < len(l.parts) {
-			end := l.parts[i+1][0].Path
-			n = sort.Search(n, func(k int) bool { return comparePaths(changes[k].Path, end) >= 0 })
+		i, n := indexOf(nodes, changes[0].path), len(changes)
+		if i+1 < len(nodes) {
+			end := nodes[i+1].first.Path
+			n = sort.Search(n, func(k int) bool { return comparePaths(changes[k].path, end) >= 0 })
 		}
-		next.add(mergeChanges(l.parts[i], changes[:n]))
-		changes, done = changes[n:], i+1
+		children, more := changeNodes(nodes[i].branch.children, changes[:n])
+		next = appendBranches(append(next, nodes[:i]...), children)
+		nodes, changes, added = nodes[i+1:], changes[n:], added+more
 	}
-	next.share(l.parts[done:])
-	return next
+	return append(next, nodes...), added
 }
 
-// share appends parts of another list without copying their files.
-func (l *fileList) share(parts [][]File) {
-	l.parts = append(l.parts, parts...)
-	for _, part := range parts {
-		l.n += len(part)
-	}
-}
-
-// mergeChanges returns a copy of files with changes.
-func mergeChanges(files []File, changes []Event) []File {
-	merged := make([]File, 0, len(files)+len(changes))
-	for _, ev := range changes {
-		n, found := slices.BinarySearchFunc(files, ev.Path, compareToPath)
-		merged = append(merged, files[:n]...)
+// changeFiles is changeNodes for nodes that are files.
+func changeFiles(files []fileNode, changes []fileChange) []fileNode {
+	next := make([]fileNode, 0, len(files)+len(changes))
+	for _, c := range changes {
+		n, found := slices.BinarySearchFunc(files, c.path, func(f fileNode, path string) int {
+			return comparePaths(f.first.Path, path)
+		})
+		next = append(next, files[:n]...)
 		if found {
 			n++
 		}
-		files = files[n:]
-		if !ev.Del {
-			merged = append(merged, File{
-				Path:   ev.Path,
-				Value:  ev.Value,
-				Rev:    ev.Rev,
-				Fields: ev.Fields,
-				Since:  ev.Since,
-
-				instance: ev.instance,
-			})
+		if files = files[n:]; c.file != nil {
+			next = append(next, fileNode{first: c.file})
 		}
 	}
-	return append(merged, files...)
+	return append(next, files...)
 }
 
 // pairsThatDiffer yields the files of two lists, in order and by path. One of a pair is nil if only
-// the other list has that path. It leaves out parts that both lists share.
+// the other list has that path. It leaves out the files that both lists share.
 func pairsThatDiffer(a, b *fileList) iter.Seq2[*File, *File] {
 	return func(yield func(a, b *File) bool) {
-		x, y := fileCursor{parts: a.parts}, fileCursor{parts: b.parts}
-		for f, g := x.file(), y.file(); f != nil || g != nil; f, g = x.file(), y.file() {
+		const usualHeight = 6
+		x := append(make(fileCursor, 0, usualHeight), a.topNodes())
+		y := append(make(fileCursor, 0, usualHeight), b.topNodes())
+		for m, n := x.node(), y.node(); m.first != nil || n.first != nil; m, n = x.node(), y.node() {
 			switch {
-			case f == g: // the same memory, so the lists share this part
-				x, y = fileCursor{parts: x.parts[1:]}, fileCursor{parts: y.parts[1:]}
+			case m == n:
+				x, y = x.skip(), y.skip()
 				continue
-			case g == nil || f != nil && comparePaths(f.Path, g.Path) < 0:
-				g = nil
-				x.next()
-			case f == nil || f.Path != g.Path:
-				f = nil
-				y.next()
-			default:
-				x.next()
-				y.next()
+			case m.first == n.first:
+			case n.first == nil || m.first != nil && comparePaths(m.first.Path, n.first.Path) < 0:
+				n = fileNode{}
+			case m.first == nil || m.first.Path != n.first.Path:
+				m = fileNode{}
 			}
-			if !yield(f, g) {
+			if m.branch != nil || n.branch != nil {
+				x, y = x.enter(m.branch), y.enter(n.branch)
+				continue
+			}
+			if m.first != nil {
+				x = x.skip()
+			}
+			if n.first != nil {
+				y = y.skip()
+			}
+			if !yield(m.first, n.first) {
 				return
 			}
 		}
 	}
 }
 
-// fileCursor is a position in a fileList: the file i of the first of the remaining parts.
-type fileCursor struct {
-	parts [][]File
-	i     int
+// fileCursor is a position in a fileList. It is a stack of the nodes that remain at each level, the lowest
+// level last. A level is empty only at the end of the list.
+type fileCursor [][]fileNode
+
+// node returns the node at the position, or the zero node at the end.
+func (c fileCursor) node() fileNode {
+	if len(c) == 0 || len(c[len(c)-1]) == 0 {
+		return fileNode{}
+	}
+	return c[len(c)-1][0]
 }
 
-// file returns the file at the position, or nil at the end.
-func (c *fileCursor) file() *File {
-	if len(c.parts) == 0 {
-		return nil
+// skip moves past the node at the position.
+func (c fileCursor) skip() fileCursor {
+	last := len(c) - 1
+	if c[last] = c[last][1:]; len(c[last]) == 0 {
+		return c[:last]
 	}
-	return &c.parts[0][c.i]
+	return c
 }
 
-func (c *fileCursor) next() {
-	if c.i++; c.i == len(c.parts[0]) {
-		c.parts, c.i = c.parts[1:], 0
+// enter moves to the first child of b, the branch at the position. If b is nil, the position stays.
+func (c fileCursor) enter(b *fileBranch) fileCursor {
+	if b == nil {
+		return c
 	}
+	return append(c.skip(), b.children)
 }

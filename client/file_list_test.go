@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -64,27 +65,68 @@ func TestFileList(t *testing.T) {
 			_, had := old.Get(path)
 			assert.T(t, !had && want[path] == 0, path)
 		}
-		for _, part := range view.files.parts {
-			assert.T(t, len(part) > 0 && len(part) <= maxPart)
+		if view.Len() > 0 {
+			assert.T(t, checkedHeight(t, view.files.root) <= 4)
 		}
 	}
-	assert.T(t, len(view.files.parts) < 20+len(want)/(maxPart/8), len(view.files.parts), len(want))
 }
 
-// TestChangeCopiesFewFiles counts the parts that a change does not share.
-func TestChangeCopiesFewFiles(t *testing.T) {
-	for _, n := range []int{10_000, 100_000} {
-		var files []File
-		for i := range n {
-			files = append(files, File{Path: fmt.Sprintf("/d/%06d", i), Rev: 1})
+// checkedHeight checks the invariants of a branch, and returns its height.
+func checkedHeight(t *testing.T, b *fileBranch) int {
+	if b == nil {
+		return 0
+	}
+	heights := map[int]bool{}
+	for _, n := range b.children {
+		if heights[checkedHeight(t, n.branch)] = true; n.branch != nil && n.first != n.branch.children[0].first {
+			t.Fatalf("the node of %s begins with %s", n.first.Path, n.branch.children[0].first.Path)
 		}
-		old := &View{rev: 1, files: newFileList(files)}
-		view := old.withChanges([]Event{{Path: "/d/000777", Rev: 2}, {Path: "/d/000777x", Rev: 2}})
-		looked := 0
+	}
+	if len(heights) != 1 || len(b.children) > maxChildren {
+		t.Fatalf("a branch has %d children of the heights %v", len(b.children), heights)
+	}
+	return 1 + slices.Collect(maps.Keys(heights))[0]
+}
+
+// numberedFiles returns a view of the files /d/000000, /d/000001 and so on.
+func numberedFiles(n int) *View {
+	files := make([]*File, n)
+	for i := range files {
+		files[i] = &File{Path: fmt.Sprintf("/d/%06d", i), Rev: 1}
+	}
+	return &View{rev: 1, files: newFileList(files...)}
+}
+
+// A change allocates two objects for each level of the tree, and a comparison finds only the changed files.
+func TestChangeCopiesFewFiles(t *testing.T) {
+	for _, n := range []int{1000, 100_000} {
+		old := numberedFiles(n)
+		changes := []Event{{Path: "/d/000777", Rev: 2}}
+		allocs := testing.AllocsPerRun(10, func() { old.withChanges(changes) })
+		assert.T(t, int(allocs) <= 2*checkedHeight(t, old.files.root)+4, allocs)
+
+		view, looked := old.withChanges(append(changes, Event{Path: "/d/000777x", Rev: 2})), 0
 		for range pairsThatDiffer(&old.files, &view.files) {
 			looked++
 		}
-		assert.T(t, looked <= maxPart+1, looked)
-		assert.Equal(t, 2, len(view.ChangesSince(old)))
+		assert.Equal(t, 2, looked)
 	}
+}
+
+// A list shrinks to nothing, and can be read from any path meanwhile.
+func TestFileListShrinks(t *testing.T) {
+	const n = 600
+	view := numberedFiles(n)
+	all, want := view, slices.Collect(view.All())
+	for r := rand.New(rand.NewPCG(1, 2)); len(want) > 0; {
+		i := r.IntN(len(want))
+		path := want[i].Path
+		view, want = view.withChanges([]Event{{Path: path, Rev: 2, Del: true}}), slices.Delete(want, i, i+1)
+		assert.T(t, slices.EqualFunc(want[i:], slices.Collect(view.files.from(path)), func(a, b File) bool {
+			return a.Path == b.Path
+		}), path)
+		assert.Equal(t, n-len(want), len(view.ChangesSince(all)))
+		assert.T(t, len(want) != 1 || checkedHeight(t, view.files.root) == 1)
+	}
+	assert.Equal(t, fileList{}, view.files)
 }

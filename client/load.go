@@ -174,7 +174,7 @@ func (c *Client) withFileAt(ctx context.Context, view *View, dir string) (*View,
 	case err != nil:
 		return nil, err
 	}
-	return &View{rev: view.rev, files: newFileList([]File{{Path: dir, Value: value, Rev: rev}})}, nil
+	return &View{rev: view.rev, files: newFileList(&File{Path: dir, Value: value, Rev: rev})}, nil
 }
 
 // decodeView decodes a view into a T. If that fails, it returns the last good value.

@@ -450,7 +450,7 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 		}
 	}
 
-	var found []File
+	var found []*File
 	onDisk := false
 	cur := &listCursor{
 		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
@@ -467,15 +467,15 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 		if err != nil {
 			return nil, conn.CallError(cur.verb, files.glob, err)
 		}
-		found, onDisk = append(found, newFile(&r)), r.Has(proto.Response_DURABLE)
+		found, onDisk = append(found, new(newFile(&r))), r.Has(proto.Response_DURABLE)
 	}
 
 	if files.place != nil {
-		slices.SortFunc(found, func(a, b File) int { return comparePaths(a.Path, b.Path) })
+		slices.SortFunc(found, func(a, b *File) int { return comparePaths(a.Path, b.Path) })
 		// Files can arrive twice if the connection was lost during the read.
-		found = slices.CompactFunc(found, func(a, b File) bool { return a.Path == b.Path })
+		found = slices.CompactFunc(found, func(a, b *File) bool { return a.Path == b.Path })
 	}
-	view.files, view.onDisk = newFileList(found), onDisk
+	view.files, view.onDisk = newFileList(found...), onDisk
 	return view, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ha/doozer/client/internal/retry"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/proto"
 )
 
@@ -196,8 +197,10 @@ func (m *Mirror) applyChanges(ctx context.Context, w *Watch) (err error) {
 
 	var batch []Event
 	for {
-		if batch, err = w.NextBatch(batch); err != nil {
-			return err
+		// Unlike Watch.NextBatch, this does not decode the origins, which a file keeps encoded.
+		err := w.stream.NextBatch(func(r *conn.Reply) { batch = append(batch, newEventFrom(r, origin.Origin{})) })
+		if err != nil {
+			return w.wrapError(err)
 		}
 		n := wholeTransactions(batch)
 		if n == 0 {

@@ -201,7 +201,7 @@ func TestMirrorReadsAnew(t *testing.T) {
 	assert.Equal(t, nil, err)
 	first := &View{
 		rev:   5,
-		files: newFileList([]File{{Path: "/m/a", Rev: 2}, {Path: "/m/b", Value: []byte("x"), Rev: 2}}),
+		files: newFileList(&File{Path: "/m/a", Rev: 2}, &File{Path: "/m/b", Value: []byte("x"), Rev: 2}),
 	}
 
 	changes := m.View().ChangesSince(first)

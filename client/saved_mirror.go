@@ -259,16 +259,16 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		return err
 	}
 
-	var files []File
+	var files []*File
 	for f := range content.Files {
-		file := File{Path: f.Path, Value: f.Value, Rev: f.Rev}
+		file := &File{Path: f.Path, Value: f.Value, Rev: f.Rev}
 		if k.mirror.hasInstances { // a copy may have only the values
 			file.instance = services.FieldsOf(f.Value)
 		}
 		files = append(files, file)
 	}
-	slices.SortFunc(files, func(a, b File) int { return comparePaths(a.Path, b.Path) })
-	view := &View{rev: content.Rev, files: newFileList(files), cluster: new(conn.Cluster), saved: content.Time}
+	slices.SortFunc(files, func(a, b *File) int { return comparePaths(a.Path, b.Path) })
+	view := &View{rev: content.Rev, files: newFileList(files...), cluster: new(conn.Cluster), saved: content.Time}
 	rejected := k.mirror.checkView(ctx, view) // the copy may be from a program with another check
 	if rejected != nil {
 		return fmt.Errorf("%s: %w", k.file.Name(), rejected)

@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -80,11 +79,8 @@ func (v *View) Get(path string) (File, bool) {
 
 // find is Get for a path that need not match the glob.
 func (v *View) find(path string) (File, bool) {
-	for f := range v.files.from(path) {
-		if f.Path == path {
-			return f, true
-		}
-		break
+	if f := v.files.find(path); f != nil {
+		return *f, true
 	}
 	return File{}, false
 }
@@ -112,16 +108,24 @@ func comparePaths(a, b string) int {
 // withChanges returns a view with the changes applied, in order. It shares most of its files with
 // the old one.
 func (v *View) withChanges(changes []Event) *View {
-	last := make(map[string]Event, len(changes))
-	for _, ev := range changes {
-		last[ev.Path] = ev
+	sorted := make([]fileChange, 0, len(changes))
+	for i := range slices.Backward(changes) { // the latest change of a path comes first, and survives CompactFunc
+		sorted = append(sorted, fileChange{changes[i].Path, changes[i].newFile()})
 	}
-	next := &View{rev: changes[len(changes)-1].Rev, cluster: v.cluster, pastRev: v.pastRev, root: v.root}
-	next.readRev = v.readRev
-	next.files = v.files.withChanges(slices.SortedFunc(maps.Values(last), func(a, b Event) int {
-		return comparePaths(a.Path, b.Path)
-	}))
-	return next
+	slices.SortStableFunc(sorted, func(a, b fileChange) int { return comparePaths(a.path, b.path) })
+	sorted = slices.CompactFunc(sorted, func(a, b fileChange) bool { return a.path == b.path })
+	return &View{
+		rev: changes[len(changes)-1].Rev, readRev: v.readRev, files: v.files.withChanges(sorted),
+		cluster: v.cluster, pastRev: v.pastRev, root: v.root,
+	}
+}
+
+// newFile returns the file after a change, or nil after a deletion.
+func (ev *Event) newFile() *File {
+	if ev.Del {
+		return nil
+	}
+	return &File{Path: ev.Path, Value: ev.Value, Rev: ev.Rev, Fields: ev.Fields, Since: ev.Since, instance: ev.instance}
 }
 
 // ChangesSince returns the differences from an older view of the same files, in the order of a

@@ -100,26 +100,30 @@ func (a *Answer) Decode(frame []byte) error {
 
 // DecodeInstance decodes Answer.Instance. A malformed message gives an unusable instance.
 func DecodeInstance(encoded []byte) *Instance {
-	in := new(Instance)
+	in := new(struct { // one allocation for the message and the values of its fields
+		Instance
+		address, host                       string
+		port, priority, weight, rank, share int32
+	})
 	r := fields.Read(encoded)
 	for r.Next() {
 		switch r.Number {
 		case 1:
-			in.Address = new(string(r.Bytes()))
+			in.Address, in.address = &in.address, string(r.Bytes())
 		case 2:
-			in.Host = new(string(r.Bytes()))
+			in.Host, in.host = &in.host, string(r.Bytes())
 		case 3:
-			in.Port = new(int32(r.Varint()))
+			in.Port, in.port = &in.port, int32(r.Varint())
 		case 4:
-			in.Priority = new(int32(r.Varint()))
+			in.Priority, in.priority = &in.priority, int32(r.Varint())
 		case 5:
-			in.Weight = new(int32(r.Varint()))
+			in.Weight, in.weight = &in.weight, int32(r.Varint())
 		case 6:
 			in.Tags = append(in.Tags, string(r.Bytes()))
 		case 7:
-			in.Rank = new(int32(r.Varint()))
+			in.Rank, in.rank = &in.rank, int32(r.Varint())
 		case 8:
-			in.Share = new(int32(r.Varint()))
+			in.Share, in.share = &in.share, int32(r.Varint())
 		case 9:
 			in.Unusable = new(string(r.Bytes()))
 		}
@@ -127,5 +131,5 @@ func DecodeInstance(encoded []byte) *Instance {
 	if err := r.Err(); err != nil {
 		return &Instance{Unusable: new(fmt.Sprint("the node's response is malformed: ", err))}
 	}
-	return in
+	return &in.Instance
 }

@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -34,16 +33,23 @@ type File struct {
 }
 
 // Read reads a client file. It refuses one that all users of the machine can read.
-func Read(path string) (*File, error) {
+func Read(path string) (*File, error) { return readAfter(nil, path) }
+
+// readAfter is Read, but returns last, which may be nil, if the file still has its text. A client reads
+// its file for each step of a connection, and parses it only after a change.
+func readAfter(last *File, path string) (*File, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("the client file: %w", err)
 	}
-	f, err := Parse(path, text)
+	f := last
+	if last == nil || text != last.text {
+		f, err = Parse(path, text)
+	}
 	if err == nil {
 		err = secretenv.CheckPrivate(path)
 	}
-	if err == nil {
+	if err == nil && f != last {
 		f.Path, err = filepath.Abs(path)
 	}
 	if err != nil {
@@ -75,7 +81,7 @@ func Parse(path, text string) (*File, error) {
 		}
 		f.Nodes = append(f.Nodes, hostport.WithPort(node, proto.DefaultPort))
 	}
-	f.CAs, _, err = secure.SplitPEM(path, commentLine.ReplaceAllString(text, ""))
+	f.CAs, _, err = secure.SplitPEM(path, withoutComments(text))
 	switch {
 	case err != nil:
 		return nil, err
@@ -92,8 +98,10 @@ func Parse(path, text string) (*File, error) {
 	return f, nil
 }
 
-// commentLine matches a comment. A CA in comments is not trusted.
-var commentLine = regexp.MustCompile(`(?m)^[ \t]*[#;][^\r\n]*`)
+// withoutComments returns the lines of a text that are not comments. A CA in comments is not trusted.
+func withoutComments(text string) string {
+	return strings.Join(slices.DeleteFunc(textfile.Lines(text), textfile.IsComment), "\n")
+}
 
 const howToGet = ` ("doozer user add -save" writes a client file)`
 

@@ -28,7 +28,7 @@ func (s *Source) Reload() (_ *File, ignored error) {
 	if info, err := os.Stat(last.Path); err != nil || !info.Mode().IsRegular() {
 		return last, err
 	}
-	f, err := Read(last.Path)
+	f, err := readAfter(last, last.Path)
 	if err != nil {
 		return last, err
 	}

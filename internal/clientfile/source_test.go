@@ -39,3 +39,12 @@ func TestErrorsShowNoContent(t *testing.T) {
 		assert.T(t, strings.Contains(err.Error(), "a path is needed") && !strings.Contains(err.Error(), path), err)
 	}
 }
+
+func TestReloadParsesOnlyChangedText(t *testing.T) {
+	path := t.TempDir() + "/client"
+	assert.Equal(t, nil, os.WriteFile(path, []byte("nodes=a:1\nsecret=1\n"+block("AAAA")), 0o600))
+	first, err := Read(path)
+	assert.Equal(t, nil, err)
+	again, err := NewSource(first).Reload()
+	assert.T(t, again == first && err == nil, err)
+}

@@ -6,15 +6,44 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
-// marker matches the first or the last line of a part of a PEM file.
-var marker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)[ \t]*\n?`)
+// dashes begins and ends a marker: the first or the last line of a part of a PEM file.
+const dashes = "-----"
+
+// cutMarker returns the text around the first marker, and that marker. It is "" if there is none.
+func cutMarker(text string) (before, marker, after string) {
+	for at := 0; ; at++ {
+		i := strings.Index(text[at:], dashes)
+		if i < 0 {
+			return text, "", ""
+		}
+		at += i
+		words, rest, isClosed := strings.Cut(text[at+len(dashes):], dashes)
+		edge, kind, _ := strings.Cut(words, " ")
+		isKind := kind != "" && strings.Trim(kind, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 ") == ""
+		if isClosed && isKind && (edge == "BEGIN" || edge == "END") {
+			return text[:at], dashes + words + dashes, rest
+		}
+	}
+}
+
+// isolateMarkers returns text with each marker on a line of its own, without blanks around it.
+func isolateMarkers(text string) string {
+	var b strings.Builder
+	for {
+		before, marker, after := cutMarker(text)
+		if marker == "" {
+			return b.String() + text
+		}
+		b.WriteString(strings.TrimRight(before, " \t\n\f") + "\n" + marker + "\n")
+		text = strings.TrimPrefix(strings.TrimLeft(after, " \t"), "\n")
+	}
+}
 
 // tidyPEM puts the first and the last line of each part on separate lines. They may share a line if
 // files without a final line feed, or with a byte order mark, were joined. The library would ignore
@@ -26,8 +55,7 @@ func tidyPEM(path, text string) (string, error) {
 				"openssl pkey -inform DER for a key, openssl pkcs12 -nodes for both in one file", path)
 	}
 	text = strings.ReplaceAll(text, "\ufeff", "")
-	text = strings.Join(textfile.Lines(text), "\n")
-	text = marker.ReplaceAllString(text, "\n$1\n")
+	text = isolateMarkers(strings.Join(textfile.Lines(text), "\n"))
 	if read, parts := len(blocksOf(text, "")), strings.Count(text, "\n-----BEGIN "); read != parts {
 		return "", fmt.Errorf("%s: %d of %d parts of it cannot be read: a line is missing or damaged (PEM)",
 			path, parts-read, parts)

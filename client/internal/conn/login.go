@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync/atomic"
 
@@ -79,15 +78,20 @@ func (d *dialer) replaceSecret(secret string) {
 // differs if an older or newer secret was presented instead.
 type Login struct {
 	secret, inPlaceOf string
-	isGenerated       bool        // secret matches generatedSecret
+	isGenerated       bool        // see isGeneratedSecret
 	isRevoked         atomic.Bool // the node has refused secret at the latest attempt to log in again
 }
 
 // LatestLogin returns the latest login that the node has accepted, or nil. Each login has its own pointer.
 func (c *Conn) LatestLogin() *Login { return c.login.Load() }
 
-// generatedSecret matches a user's secret as "doozer user" makes it.
-var generatedSecret = regexp.MustCompile(`^[^/:]+:[A-Z2-7]{26,}$`)
+// isGeneratedSecret reports whether a secret is a user's, as "doozer user" makes it: a name, a colon, and at
+// least 26 characters of base32.
+func isGeneratedSecret(secret string) bool {
+	name, random, _ := strings.Cut(secret, ":")
+	return name != "" && !strings.Contains(name, "/") &&
+		len(random) >= 26 && strings.Trim(random, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567") == ""
+}
 
 // printableUser returns the name of the login's user for a message, or "". Any other secret with a colon may
 // be one of the cluster, whose beginning must not be shown. l may be nil.
@@ -102,7 +106,7 @@ func (l *Login) printableUser() string {
 func (c *Conn) presentSecret(ctx context.Context, secret, inPlaceOf string) error {
 	cl := NewCall(proto.Request_ACCESS)
 	cl.Msg.Value = []byte(secret)
-	next := &Login{secret: secret, inPlaceOf: inPlaceOf, isGenerated: generatedSecret.MatchString(secret)}
+	next := &Login{secret: secret, inPlaceOf: inPlaceOf, isGenerated: isGeneratedSecret(secret)}
 	changesUser := next.user() != c.login.Load().user()
 	if changesUser {
 		c.countUserChange(1)

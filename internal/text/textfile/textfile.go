@@ -141,7 +141,7 @@ func Value(text string) string {
 // Lines returns the lines of a text, which end with LF, CR LF or CR, without their ends. These
 // are the line ends of systemd, which reads some of the same files.
 func Lines(text string) []string {
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
+	text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 	return strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 }
 

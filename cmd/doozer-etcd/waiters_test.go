@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
 
 	"github.com/ha/doozer/internal/test/kit/poll"
 )
@@ -62,6 +64,33 @@ func TestShutdownMovesWaitersToAnotherGateway(t *testing.T) {
 			_, err = holder.Revoke(ctx, held.ID)
 			assert.Equal(t, nil, errors.Join(err, <-joined))
 		})
+	}
+}
+
+// The locks and elections of a gateway share one watch stream, which has no buffers. When waiters give up
+// together, etcd's client sends their cancellations without reading an answer.
+func TestWatchStreamTakesCancellationsWhileItsClientDoesNotRead(t *testing.T) {
+	t.Parallel()
+	const watches = 300
+	_, s := startServerWith(t, startNode(t), &options{dir: "/etcd"})
+	stream, err := adapter.WatchServerToWatchClient(s.own.watches).Watch(patientContext(t))
+	assert.Equal(t, nil, err)
+	for id := range int64(watches) {
+		create := &pb.WatchCreateRequest{Key: []byte("/queue"), WatchId: id + 1}
+		assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
+		answer, err := stream.Recv()
+		assert.Equal(t, nil, err)
+		assert.T(t, answer.Created && !answer.Canceled, answer)
+	}
+
+	for id := range int64(watches) {
+		cancel := &pb.WatchCancelRequest{WatchId: id + 1}
+		assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}}))
+	}
+	for id := range int64(watches) {
+		answer, err := stream.Recv()
+		assert.Equal(t, nil, err)
+		assert.T(t, answer.Canceled && answer.WatchId == id+1, answer)
 	}
 }
 

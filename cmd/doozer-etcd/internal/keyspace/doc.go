@@ -34,7 +34,8 @@
 //
 // A single watch on the cluster, the feed, serves the watches of all clients of one user, and buffers
 // the latest changes. A client's watch is live if the feed queues each new change for it, and behind
-// while it catches up: see watch.
+// while it catches up: see watch. The goroutine that receives the requests of a stream never sends: see
+// watch_requests.go.
 //
 // # Leases
 //

@@ -91,22 +91,27 @@ func (s *WatchServer) ServeStream(stream pb.Watch_WatchServer, from Watcher) err
 		return GRPCError(err)
 	}
 
+	requests := receiveRequests(ws.ctx, stream)
 	ws.running.Go(ws.sendAll)
 	for {
-		q, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
+		q := requests.next()
+		if errors.Is(q.err, io.EOF) {
 			// The client has closed its sending side, but still reads responses. Clients of the JSON API do
 			// that.
 			<-ws.ctx.Done()
 			return nil
 		}
-		if err == nil {
-			err = ws.handle(q)
-		}
-		if err != nil {
+		if err := ws.handle(q); err != nil {
 			return GRPCError(err)
 		}
+		requests.makeRoom(ws.countWatches())
 	}
+}
+
+func (ws *watchStream) countWatches() int {
+	ws.feed.mu.Lock()
+	defer ws.feed.mu.Unlock()
+	return len(ws.watches)
 }
 
 // drop forgets a stream and its watches.
@@ -120,13 +125,13 @@ func (f *feed) drop(ws *watchStream) {
 	}
 }
 
-func (ws *watchStream) handle(q *pb.WatchRequest) error {
-	switch q := q.RequestUnion.(type) {
-	case *pb.WatchRequest_CreateRequest:
-		return ws.create(q.CreateRequest)
-	case *pb.WatchRequest_CancelRequest:
-		return ws.end(q.CancelRequest.GetWatchId())
-	case *pb.WatchRequest_ProgressRequest:
+func (ws *watchStream) handle(q watchRequest) error {
+	switch {
+	case q.create != nil:
+		return ws.create(q.create)
+	case q.isCancel:
+		return ws.end(q.cancelID)
+	case q.isProgress:
 		is, err := ws.Latest(ws.ctx).State()
 		if err != nil {
 			return err
@@ -137,7 +142,7 @@ func (ws *watchStream) handle(q *pb.WatchRequest) error {
 		ws.feed.mu.Unlock()
 		ws.wakeUp()
 	}
-	return nil
+	return q.err
 }
 
 // create starts a watch, and confirms it to the client before any change is sent. If the user lacks

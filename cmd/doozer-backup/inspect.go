@@ -215,7 +215,7 @@ func (l *changeLog) printLog(ctx context.Context, e *env, args []string) error {
 					continue
 				}
 				found = true
-				if err := l.printChange(e, r, c, reason); err != nil {
+				if err := l.printChange(e, r.Rev, at, c, reason); err != nil {
 					return err
 				}
 			}
@@ -255,11 +255,11 @@ type logged struct {
 
 // printChange prints the change c of the journal record r. reason is the writer's explanation (-m), or
 // "".
-func (l *changeLog) printChange(e *env, r *journal.Record, c *journal.Change, reason string) error {
+func (l *changeLog) printChange(e *env, rev int64, at time.Time, c *journal.Change, reason string) error {
 	from := origin.Of(c.Fields)
 	one := logged{
-		Rev:  r.Rev,
-		Time: showTime(recordTime(r.ChangeTime())),
+		Rev:  rev,
+		Time: showTime(at),
 		Op:   "set",
 		Path: c.Path,
 		Len:  len(c.Value),

@@ -99,6 +99,30 @@ func BenchmarkMirrorChange(b *testing.B) {
 	}
 }
 
+// The cost of one change to a discovery of many instances, for a program that picks and for one that lists.
+func BenchmarkDiscoveryChange(b *testing.B) {
+	for _, use := range []string{"pick", "list"} {
+		for _, n := range []int{100, 1000, 10_000} {
+			b.Run(fmt.Sprintf("use=%s/instances=%d", use, n), func(b *testing.B) {
+				var all []Event
+				for i := range n {
+					all = append(all, instanceEvent(fmt.Sprint(i), "10.0.0.1:80"))
+				}
+				view, lister := new(View).withChanges(all), &instanceLister{prefix: "/services/web/"}
+				b.ReportAllocs()
+				for i := 0; b.Loop(); i = (i + 1) % n {
+					view = view.withChanges(all[i : i+1])
+					if state := (&serviceState{files: view.files, lister: lister}); use == "pick" {
+						state.pick(func(int64) int64 { return int64(i) }, nil)
+					} else {
+						state.allInstances()
+					}
+				}
+			})
+		}
+	}
+}
+
 // The cost of taking and releasing a free lock.
 func BenchmarkLock(b *testing.B) {
 	s := benchSession(b)

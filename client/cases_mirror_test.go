@@ -59,11 +59,7 @@ func TestMirrorCases(t *testing.T) {
 func (c *mirrorCase) play(t *testing.T) {
 	client, node := pipeClient(t)
 	first := make(chan *proto.Request, 1)
-	go func() {
-		watch := c.Steps[0].send(node, nil)
-		acceptWatch(node)
-		first <- watch
-	}()
+	go func() { first <- c.Steps[0].send(node, nil) }()
 	m := startMirror(t, client, "/m/*")
 	watch := <-first
 	next, stop := iter.Pull2(m.Changes(shortContext(t)))
@@ -114,7 +110,7 @@ func valueIn(v *View, path string) *string {
 	return ptr(string(f.Value))
 }
 
-// send plays the node, and returns the client's present watch.
+// send plays the node, and returns the client's present watch. watch is nil at the mirror's start.
 func (s *mirrorStep) send(node *fakeNode, watch *proto.Request) *proto.Request {
 	switch {
 	case s.End == "TOO_LATE":
@@ -139,15 +135,19 @@ func (s *mirrorStep) send(node *fakeNode, watch *proto.Request) *proto.Request {
 			node.send(eventFor(watch, flags, path, value, s.Rev))
 		}
 	default:
-		r := answerTo(node.expect(proto.Request_REV), 3)
-		r.Rev = &s.Rev
-		node.send(r)
+		serveRev(node, s.Rev)
+		isStart := watch == nil
+		if isStart {
+			watch = node.expect(proto.Request_WATCH)
+		}
 		walk := node.expect(proto.Request_WALK)
 		for _, path := range slices.Sorted(maps.Keys(s.Files)) {
 			node.send(eventFor(walk, 5, path, s.Files[path].value, s.Files[path].rev))
 		}
 		node.send(answerTo(walk, 2))
-		watch = node.expect(proto.Request_WATCH)
+		if !isStart {
+			watch = node.expect(proto.Request_WATCH)
+		}
 		if watch.GetRev() != s.Rev+1 {
 			node.t.Errorf("the watch begins at %d after a read at %d", watch.GetRev(), s.Rev)
 		}

@@ -14,27 +14,29 @@ import (
 
 // instanceTally sums up the instances among some files.
 type instanceTally struct {
-	usable  int   // the number of instances
 	best    int32 // the lowest rank, which is that of the active instances
 	tickets int64 // the sum of the shares of the instances with that rank
 }
+
+// noRank is the best rank among files without a usable instance.
+const noRank = math.MaxInt32
 
 // tally sums up the instances of a node. A branch keeps its result, so a new list counts only its new branches.
 func (n fileNode) tally() instanceTally {
 	if n.branch == nil {
 		if n.first == nil || n.first.instance.GetAddress() == "" {
-			return instanceTally{best: math.MaxInt32}
+			return instanceTally{best: noRank}
 		}
-		return instanceTally{1, n.first.instance.GetRank(), int64(n.first.instance.GetShare())}
+		return instanceTally{n.first.instance.GetRank(), int64(n.first.instance.GetShare())}
 	}
 	if known := n.branch.tally.Load(); known != nil {
 		return *known
 	}
-	sum := instanceTally{best: math.MaxInt32}
+	sum := instanceTally{best: noRank}
 	for _, child := range n.branch.children {
 		t := child.tally()
 		best := min(sum.best, t.best)
-		sum = instanceTally{sum.usable + t.usable, best, sum.ticketsOf(best) + t.ticketsOf(best)}
+		sum = instanceTally{best, sum.ticketsOf(best) + t.ticketsOf(best)}
 	}
 	n.branch.tally.Store(&sum)
 	return sum
@@ -120,7 +122,7 @@ func (s *serviceState) holderOf(ticket int64, best int32) *File {
 
 // allInstances returns the usable instances.
 func (s *serviceState) allInstances() []Instance {
-	s.allOnce.Do(func() { s.all = s.lister.listInstances(s.files, s.tally()) })
+	s.allOnce.Do(func() { s.all = s.lister.listInstances(s.files) })
 	return s.all
 }
 
@@ -142,36 +144,51 @@ type instanceLister struct {
 
 	mu    sync.Mutex
 	files fileList   // the files of the previous list
-	best  int32      // the active rank of the previous list
 	list  []Instance // the previous list
+	best  int32      // the rank of the active instances in list
+	count int        // the number of active instances in list
 }
 
-// listInstances lists the usable instances among files, whose tally is t. The list has no spare capacity, because
-// callers may append to it.
-func (l *instanceLister) listInstances(files fileList, t instanceTally) (list []Instance) {
+// listInstances lists the usable instances among files. The list has no spare capacity, because callers may
+// append to it.
+func (l *instanceLister) listInstances(files fileList) []Instance {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t.best != l.best { // other instances are standbys now
-		l.files, l.list = fileList{}, nil
+	if l.count == 0 || !l.updateList(files) {
+		l.files, l.list, l.best, l.count = fileList{}, nil, fileNode{branch: files.root}.tally().best, 0
+		l.updateList(files)
 	}
-	if t.usable > 0 {
-		list = make([]Instance, 0, t.usable)
-	}
-	rest := l.list
+	return l.list
+}
+
+// updateList replaces the previous list by that of files. It returns false if the new list is wrong, because
+// another rank is the lowest now. mu is held.
+func (l *instanceLister) updateList(files fileList) bool {
+	list, rest := make([]Instance, 0, files.n), l.list
 	for old, f := range pairsThatDiffer(&l.files, &files) {
 		n, found := slices.BinarySearchFunc(rest, path.Base(cmp.Or(f, old).Path), func(in Instance, name string) int {
 			return strings.Compare(in.Name, name)
 		})
-		list = append(list, rest[:n]...)
-		if found {
-			n++
+		if list, rest = append(list, rest[:n]...), rest[n:]; found {
+			if !rest[0].Standby {
+				l.count--
+			}
+			rest = rest[1:]
 		}
-		if rest = rest[n:]; f != nil && f.instance.GetAddress() != "" {
-			list = append(list, newInstance(f, t.best))
+		switch t := (fileNode{first: f}).tally(); {
+		case t.best == noRank:
+			continue
+		case t.best < l.best:
+			return false
+		case t.best == l.best:
+			l.count++
 		}
+		list = append(list, newInstance(f, l.best))
 	}
-	l.files, l.best, l.list = files, t.best, append(list, rest...)
-	return l.list
+	if l.files, l.list = files, slices.Clip(append(list, rest...)); l.count == 0 {
+		l.list = nil
+	}
+	return l.count > 0
 }
 
 // newInstance returns the instance of a usable file. best is the active rank.

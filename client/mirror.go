@@ -173,21 +173,19 @@ func (c *Client) emptyMirror(ctx context.Context, glob string) (*Mirror, context
 	return &Mirror{client: c, glob: glob, stop: stop, done: make(chan struct{}), changed: make(chan struct{})}, ctx
 }
 
-// readView is Client.readAll for the mirror's files.
-func (m *Mirror) readView(ctx context.Context, round int, again func(error) bool) (*View, error) {
-	files := selection{glob: m.glob, below: m.heals, root: m.keeper != nil, instances: m.hasInstances}
-	return m.client.readAll(ctx, files, round, again)
+// ownFiles selects the mirror's files.
+func (m *Mirror) ownFiles() selection {
+	return selection{glob: m.glob, below: m.heals, root: m.keeper != nil, instances: m.hasInstances}
 }
 
 // readAndWatch returns all files, and a watch of their changes that a node has accepted.
 func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 	for round := 0; ; round++ {
-		view, err := m.readWholeView(ctx, round, isTooLate)
+		view, w, err := m.readWithWatch(ctx, round)
 		if err != nil {
 			return nil, nil, err
 		}
-		w, err := m.acceptedWatchAfter(ctx, view)
-		if err == nil {
+		if err = w.awaitAccepted(); err == nil {
 			if view.Len() == 0 && m.check == nil && !m.givesUp { // the other callers have an error for this
 				m.client.checkGlob(ctx, m.glob)
 			}
@@ -197,6 +195,26 @@ func (m *Mirror) readAndWatch(ctx context.Context) (*View, *Watch, error) {
 			return nil, nil, err
 		}
 	}
+}
+
+// readWithWatch reads all files, and opens the watch of their changes. The two requests share a round trip.
+func (m *Mirror) readWithWatch(ctx context.Context, round int) (view *View, w *Watch, err error) {
+	files, conns := m.ownFiles(), m.client.conns
+	files.beforeRead = func(from *conn.Cluster, rev int64) (err error) {
+		if w != nil { // the read begins again at a newer revision
+			w.Close()
+		}
+		var heldOn *conn.Conn
+		if rev > 0 { // the read follows, and flushes the connection
+			heldOn = conns.Current()
+		}
+		w, err = m.client.newHeldWatch(ctx, from, m.watchCursor(rev), heldOn)
+		return err
+	}
+	if view, err = m.readWholeView(ctx, files, round, isTooLate); err != nil && w != nil {
+		w.Close()
+	}
+	return view, w, err
 }
 
 // Close ends the mirror. Its last state can still be read. Waiting calls return [ErrClosed].
@@ -401,6 +419,9 @@ type selection struct {
 	root   bool // also read the id that the cluster had before any recovery, into View.root
 
 	instances bool // ask the node for File.instance
+
+	// beforeRead, if not nil, is called when the revision of the read is known. Its error fails the read.
+	beforeRead func(from *conn.Cluster, rev int64) error
 }
 
 // placeIn selects the part of the lock queue in dir that decides whether the entry with revision rev
@@ -432,6 +453,9 @@ func (c *Client) readFiles(ctx context.Context, files selection) (*View, error) 
 	rev, err := c.Rev(ctx)
 	if err == nil {
 		cn.NoteQuorum() // the read proves quorum; the next regular check is seconds away
+		if files.beforeRead != nil {
+			err = files.beforeRead(from, rev)
+		}
 	}
 	if err != nil || rev == 0 { // nothing was ever written
 		return &View{cluster: from}, err
@@ -450,12 +474,10 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 		}
 	}
 
-	var found []*File
-	onDisk := false
-	cur := &listCursor{
+	cur := &filesCursor{listCursor: listCursor{
 		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
 		place: files.place, onDisk: files.onDisk, instances: files.instances,
-	}
+	}}
 	switch {
 	case files.instances: // an old node would ignore the field in a WALK
 		cur.verb = proto.Request_LIST
@@ -463,20 +485,35 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 		cur.verb = c.listVerb(files.glob)
 	}
 
-	for r, err := range c.conns.Replies(ctx, from, cur) {
+	for _, err := range c.conns.Replies(ctx, from, cur) { // the cursor takes the files, so only an error is left
 		if err != nil {
 			return nil, conn.CallError(cur.verb, files.glob, err)
 		}
-		found, onDisk = append(found, new(newFile(&r))), r.Has(proto.Response_DURABLE)
 	}
 
+	found := cur.files
 	if files.place != nil {
 		slices.SortFunc(found, func(a, b *File) int { return comparePaths(a.Path, b.Path) })
 		// Files can arrive twice if the connection was lost during the read.
 		found = slices.CompactFunc(found, func(a, b *File) bool { return a.Path == b.Path })
 	}
-	view.files, view.onDisk = newFileList(found...), onDisk
+	view.files, view.onDisk = newFileList(found...), cur.areOnDisk
 	return view, nil
+}
+
+// filesCursor is a listCursor that collects the files itself. So they need no queue, and the caller wakes up once.
+type filesCursor struct {
+	listCursor
+	files     []*File
+	areOnDisk bool // the node has said that the files are durable
+}
+
+// NoteReply implements conn.Cursor.
+func (c *filesCursor) NoteReply(r *conn.Reply) bool {
+	if c.listCursor.NoteReply(r) {
+		c.files, c.areOnDisk = append(c.files, new(newFile(r))), r.Has(proto.Response_DURABLE)
+	}
+	return false
 }
 
 // Views returns the latest state, and then each newer one, as an iterator. A slow loop skips the

@@ -11,7 +11,6 @@ import (
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
-	"github.com/ha/doozer/proto"
 )
 
 // This file keeps a started mirror current, and repairs it after each kind of failure.
@@ -97,7 +96,7 @@ func (m *Mirror) noteProblem(err error) {
 // readAgain replaces the mirror's view by a new read of all files.
 func (m *Mirror) readAgain(ctx context.Context, hasOtherRights bool) error {
 	begun, login := time.Now(), m.client.conns.Current().LatestLogin()
-	view, err := m.readWholeView(ctx, 0, isTransient)
+	view, err := m.readWholeView(ctx, m.ownFiles(), 0, isTransient)
 	if err != nil {
 		m.handleDenial(ctx, err, login)
 		return err
@@ -175,12 +174,11 @@ func (m *Mirror) watchCursor(rev int64) *conn.WatchCursor {
 // acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.
 func (m *Mirror) acceptedWatchAfter(ctx context.Context, v *View) (*Watch, error) {
 	w, err := m.watchAfter(ctx, v)
+	if err == nil {
+		err = w.awaitAccepted()
+	}
 	if err != nil {
 		return nil, err
-	}
-	if err := w.stream.AwaitAccepted(); err != nil {
-		w.Close()
-		return nil, conn.CallError(proto.Request_WATCH, m.glob, err)
 	}
 	return w, nil
 }

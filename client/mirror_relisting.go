@@ -15,11 +15,13 @@ type relistingError struct{}
 func (relistingError) Error() string { return services.ErrRelisting.Error() }
 func (relistingError) Unwrap() error { return ErrTooLate }
 
-// readWholeView is readView, but fails if the new view lacks an instance whose server may yet register
+// readWholeView is Client.readAll, but fails if the new view lacks an instance whose server may yet register
 // again: see services.IsRelisting. So the mirror keeps its files until all its instances are back, and at
 // most until the cluster grants locks. A mirror that has no view yet compares with its saved copy.
-func (m *Mirror) readWholeView(ctx context.Context, round int, again func(error) bool) (*View, error) {
-	view, err := m.readView(ctx, round, again)
+func (m *Mirror) readWholeView(
+	ctx context.Context, files selection, round int, again func(error) bool,
+) (*View, error) {
+	view, err := m.client.readAll(ctx, files, round, again)
 	if err != nil || !m.heals {
 		return view, err
 	}

@@ -181,16 +181,15 @@ func TestMirrorReadsAnew(t *testing.T) {
 	served, started := make(chan struct{}), make(chan *Mirror, 1)
 	go func() {
 		defer close(served)
-		serveFiles(p, 5, "/m/a", "/m/b")
-		q := p.expect(proto.Request_WATCH)
+		q := serveStart(p, 5, "/m/a", "/m/b")
 		assert.Equal(t, int64(6), q.GetRev())
-		acceptWatch(p)
 		p.send(eventFor(q, 5, "/m/c", "7", 7))
 		p.send(refusalOf(q, proto.Response_TOO_LATE, ""))
 		again := p.expect(proto.Request_REV)
 		assert.T(t, errors.Is((<-started).Problem(), ErrTooLate))
 		p.send(refusalOf(again, proto.Response_OTHER, "no quorum")) // for a while
-		serveFiles(p, 20, "/m/b", "/m/d")
+		serveRev(p, 20)
+		serveFiles(p, "/m/b", "/m/d")
 		q = p.expect(proto.Request_WATCH)
 		assert.Equal(t, int64(21), q.GetRev())
 	}()
@@ -212,11 +211,15 @@ func TestMirrorReadsAnew(t *testing.T) {
 	<-served
 }
 
-// serveFiles answers what a walk asks, at a revision.
-func serveFiles(p *fakeNode, rev int64, paths ...string) {
+// serveRev answers a request for the latest revision.
+func serveRev(p *fakeNode, rev int64) {
 	r := answerTo(p.expect(proto.Request_REV), 3)
 	r.Rev = &rev
 	p.send(r)
+}
+
+// serveFiles answers a walk.
+func serveFiles(p *fakeNode, paths ...string) {
 	q := p.expect(proto.Request_WALK)
 	for _, path := range paths {
 		p.send(eventFor(q, 5, path, "x", 2))
@@ -224,17 +227,22 @@ func serveFiles(p *fakeNode, rev int64, paths ...string) {
 	p.send(answerTo(q, 2))
 }
 
-// acceptWatch answers the request by which a new mirror learns that its watch was not refused.
-func acceptWatch(p *fakeNode) { p.send(answerTo(p.expect(proto.Request_REV), 3)) }
+// serveStart serves the two round trips of a new mirror, and returns its watch.
+func serveStart(p *fakeNode, rev int64, paths ...string) (watch *proto.Request) {
+	serveRev(p, rev)
+	watch = p.expect(proto.Request_WATCH)
+	serveFiles(p, paths...)
+	return watch
+}
 
 // A mirror is not returned while its watch is refused. If the refusal says to read again, it does.
 func TestMirrorNeedsItsWatch(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
 		for i, refusal := range []*Error{ErrRightsChanged, ErrFull} {
-			serveFiles(p, int64(5+i), "/m/a")
-			q, after := p.expect(proto.Request_WATCH), p.expect(proto.Request_REV)
-			p.send(refusalOf(q, refusal.Code, refusal.Detail), answerTo(after, 3))
+			serveRev(p, int64(5+i))
+			watch, walk := p.expect(proto.Request_WATCH), p.expect(proto.Request_WALK)
+			p.send(refusalOf(watch, refusal.Code, refusal.Detail), eventFor(walk, 5, "/m/a", "x", 2), answerTo(walk, 2))
 		}
 	}()
 	_, err := c.Mirror(shortContext(t), "/m/*")
@@ -275,9 +283,7 @@ func (c countedWrites) Write(b []byte) (int, error) {
 func TestMirrorTransaction(t *testing.T) {
 	c, p := pipeClient(t)
 	go func() {
-		serveFiles(p, 5)
-		q := p.expect(proto.Request_WATCH)
-		acceptWatch(p)
+		q := serveStart(p, 5)
 		p.send(eventFor(q, 5|16, "/m/a", "1", 7), eventFor(q, 5|16, "/m/b", "1", 7))
 		p.send(eventFor(q, 5, "/m/c", "1", 7), eventFor(q, 5|16, "/m/a", "2", 8))
 		p.send(eventFor(q, 9, "/m/b", "", 8))

@@ -57,7 +57,7 @@ func newFile(r *conn.Reply) File {
 func (c *Client) Walk(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[File, error] {
 	return func(yield func(File, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: c.listVerb(glob), path: glob}, opts) {
-			if !yield(newFile(&r), err) {
+			if !yield(newFile(r), err) {
 				return
 			}
 		}
@@ -74,7 +74,7 @@ type FileInfo struct {
 func (c *Client) WalkInfo(ctx context.Context, glob string, opts ...ReadOption) iter.Seq2[FileInfo, error] {
 	return func(yield func(FileInfo, error) bool) {
 		for r, err := range c.listEntries(ctx, listCursor{verb: c.listVerb(glob), path: glob, noValues: true}, opts) {
-			if !yield(FileInfo{newFile(&r), int(r.Len)}, err) {
+			if !yield(FileInfo{newFile(r), int(r.Len)}, err) {
 				return
 			}
 		}
@@ -96,8 +96,8 @@ func (c *Client) Getdir(ctx context.Context, dir string, opts ...ReadOption) ite
 
 // listEntries returns the answers to a WALK, LIST or GETDIR. If the caller gave no revision, it chooses
 // one, and chooses again if the node does not have it.
-func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[conn.Reply, error] {
-	return func(yield func(conn.Reply, error) bool) {
+func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadOption) iter.Seq2[*conn.Reply, error] {
+	return func(yield func(*conn.Reply, error) bool) {
 		for tries := 1; ; tries++ {
 			from := c.conns.Cluster()
 			pinned, err := c.pinRevision(ctx, opts)
@@ -120,7 +120,7 @@ func (c *Client) listEntries(ctx context.Context, start listCursor, opts []ReadO
 				continue
 			}
 			if err != nil {
-				yield(conn.Reply{}, conn.CallError(start.verb, start.path, err))
+				yield(new(conn.Reply), conn.CallError(start.verb, start.path, err))
 			} else if !begun && start.verb == proto.Request_WALK {
 				c.checkGlob(ctx, start.path, pinned...)
 			}

@@ -132,7 +132,7 @@ func (c *Client) PastChanges(ctx context.Context, glob string, from, to int64) i
 				yield(Event{}, conn.CallError(proto.Request_WATCH, glob, err))
 				return
 			}
-			if !yield(newEvent(&r), nil) {
+			if !yield(newEvent(r), nil) {
 				return
 			}
 		}
@@ -167,11 +167,27 @@ func (c *Client) watchFrom(ctx context.Context, cur conn.WatchCursor) (*Watch, e
 
 // newWatch opens a watch. from is the cluster that the cursor's revision is from.
 func (c *Client) newWatch(ctx context.Context, from *conn.Cluster, cur *conn.WatchCursor) (*Watch, error) {
-	s, err := c.conns.NewStream(ctx, from, cur)
+	return c.newHeldWatch(ctx, from, cur, nil)
+}
+
+// newHeldWatch is newWatch for a caller that flushes the connection heldOn itself, if that is not nil.
+func (c *Client) newHeldWatch(
+	ctx context.Context, from *conn.Cluster, cur *conn.WatchCursor, heldOn *conn.Conn,
+) (*Watch, error) {
+	s, err := c.conns.NewHeldStream(ctx, from, cur, heldOn)
 	if err != nil {
 		return nil, conn.CallError(proto.Request_WATCH, cur.Glob, err)
 	}
 	return &Watch{glob: cur.Glob, stream: s}, nil
+}
+
+// awaitAccepted waits until a node has accepted the watch. After an error the watch is closed.
+func (w *Watch) awaitAccepted() error {
+	if err := w.stream.AwaitAccepted(); err != nil {
+		w.Close()
+		return conn.CallError(proto.Request_WATCH, w.glob, err)
+	}
+	return nil
 }
 
 // Next waits for the next change. Only one goroutine may call it at a time. After an error the watch has

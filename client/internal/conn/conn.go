@@ -95,6 +95,7 @@ type Conn struct {
 	valueBytes    int                   // total bytes of the values in open requests
 	largeWrites   int                   // the number of open requests with at least largeValues bytes
 	lastTag       int32                 // the most recently assigned tag
+	lastAnswered  int32                 // the tag of the latest answer
 	flushing      bool                  // a goroutine is about to flush the queued output
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
 	progressAsked bool                  // a PROGRESS request is open, or the node has refused one
@@ -384,24 +385,47 @@ func (c *Conn) queueCancel(tag int32) {
 
 // readAnswers passes answers to their requests until the connection fails.
 func (c *Conn) readAnswers() error {
-	var a proto.Answer
+	var a, next proto.Answer
 	for {
 		if err := c.frames.Read(); err != nil {
 			return err
 		}
 		now := c.age()
-		for frame, ok := c.frames.Next(); ok; frame, ok = c.frames.Next() {
-			if err := a.Decode(frame); err != nil {
-				return fmt.Errorf("cannot decode the node's response: %w", err)
-			}
-			c.deliverAnswer(&a, now)
+		ok, err := c.decodeAnswer(&a)
+		for a, next := &a, &next; ok; a, next = next, a {
+			ok, err = c.decodeAnswer(next)
+			c.deliverAnswer(a, now, ok && next.Tag == a.Tag)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
 
-// deliverAnswer passes an answer to its request. Answers to cancelled requests are dropped.
-func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
+// decodeAnswer decodes the next buffered answer into a. ok is false if there is none, or it is malformed.
+func (c *Conn) decodeAnswer(a *proto.Answer) (ok bool, _ error) {
+	frame, ok := c.frames.Next()
+	if !ok {
+		return false, nil
+	}
+	if err := a.Decode(frame); err != nil {
+		return false, fmt.Errorf("cannot decode the node's response: %w", err)
+	}
+	return true, nil
+}
+
+// hasAnsweredAfter reports whether the latest answer is to a request that was sent after the one with a tag.
+func (c *Conn) hasAnsweredAfter(tag int32) bool {
 	c.mu.Lock()
+	defer c.mu.Unlock()
+	return tag < c.lastAnswered && c.lastAnswered <= c.lastTag
+}
+
+// deliverAnswer passes an answer to its request. Answers to cancelled requests are dropped. For
+// isFollowed, see Reply.isFollowed.
+func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time, isFollowed bool) {
+	c.mu.Lock()
+	c.lastAnswered = a.Tag
 	cluster := c.Cluster
 	p, ok := c.requests[a.Tag]
 	// The first answer to a FOLLOW can name a revision in the future.
@@ -438,7 +462,7 @@ func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time) {
 		} else {
 			r = newReply(a)
 		}
-		if a.Failed {
+		if r.isFollowed = isFollowed; a.Failed {
 			r.Err = decodeRefusal(a, c.login.Load().printableUser())
 		}
 		cluster.NoteFile(r.Path, r.Rev)

@@ -160,6 +160,8 @@ type Reply struct {
 	sent     bool   // the request was given to the connection, so the node may have received it
 	recorded bool   // the cluster has stored this reply as the result for the write's id, so it is final
 
+	isFollowed bool // the next answer to the same request has arrived too, and is delivered at once
+
 	Instance *proto.Instance // the file's value as a server's registration, if the request asked for it
 }
 

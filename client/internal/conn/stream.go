@@ -22,6 +22,10 @@ const (
 	maxQueueBytes = 1 << 20 // maximum bytes of queued values
 )
 
+// maxUnannounced is how many answers that have arrived together are queued before the reader is woken. It divides
+// maxQueue.
+const maxUnannounced = 128
+
 // maxJournalBytes replaces maxQueueBytes for the writer of a node's journal. A full queue would make
 // that writer request large values again, and all durable writes would wait meanwhile.
 const maxJournalBytes = 32 << 20
@@ -78,7 +82,7 @@ const (
 //
 // The reader cannot wait without limit: only the reader sends requests, and it does so when it
 // finds the queue empty and no request open. Every change of state or queue by another goroutine puts a
-// token into ready afterwards, so the reader looks again.
+// token into ready afterwards, so the reader looks again. Answers that arrive together share a token.
 type Stream struct {
 	ctx    context.Context
 	life   context.Context // ends with ctx, or when the stream is closed
@@ -95,7 +99,6 @@ type Stream struct {
 	refusals  int           // the number of consecutive refusals by nodes
 	latest    *subscription // the latest request
 	cursor    Cursor
-	noted     Reply     // the answer that the cursor is noting; a local variable would cost an allocation
 	from      *Cluster  // the cluster that the cursor's latest revision is from
 	accepted  bool      // a node has answered one of the requests
 	slow      bool      // the queue was full since the latest request was sent
@@ -245,6 +248,8 @@ func (s *Stream) AwaitAccepted() error {
 				s.endAfterQueue(err)
 			}
 			continue
+		case s.req.Verb == proto.Request_WATCH && s.latest.conn.hasAnsweredAfter(s.latest.tag):
+			answered = true
 		case s.req.Verb == proto.Request_WATCH:
 			r := s.latest.conn.roundTrip(s.life, localCall(proto.Request_REV))
 			answered = r.Err == nil || IsAnswer(r.Err)
@@ -282,6 +287,17 @@ func (s *Stream) NextBatch(take func(*Reply)) error {
 	})
 }
 
+// swapQueue waits for answers, and returns all of them. The queue continues in the memory of spare.
+func (s *Stream) swapQueue(spare []Reply) (taken []Reply, err error) {
+	clear(spare)
+	err = s.awaitReplies(func() {
+		taken = s.queue[s.head:]
+		s.queue, s.head, s.bytes, s.memory = spare[:0], 0, 0, 0
+		s.drained.Broadcast()
+	})
+	return taken, err
+}
+
 // awaitReplies waits until there are answers, and calls take, with mu held, to take at least one of
 // them. It returns an error when the queue is empty and the stream has ended.
 func (s *Stream) awaitReplies(take func()) error {
@@ -295,11 +311,7 @@ func (s *Stream) awaitReplies(take func()) error {
 				s.endAfterQueue(err)
 			}
 		default:
-			select {
-			case <-s.ready:
-			case <-s.ctx.Done():
-				return s.ctx.Err()
-			}
+			<-s.ready // the end of ctx stops the stream, which wakes the reader too
 		}
 	}
 }
@@ -338,21 +350,27 @@ func (s *Stream) popReply() (r Reply) {
 	return r
 }
 
-// Replies opens a stream, and returns its answers as an iterator, which ends after the first error.
-// from is the cluster that the cursor's revisions are from.
-func (cm *Manager) Replies(ctx context.Context, from *Cluster, cur Cursor) iter.Seq2[Reply, error] {
-	return func(yield func(Reply, error) bool) {
+// Replies opens a stream, and returns its answers as an iterator, which ends after the first error. An answer is
+// never nil, and is valid until the next one. from is the cluster that the cursor's revisions are from.
+//
+// The iterator takes the whole queue at a time, so that it does not compete with the connection's reader for
+// each answer. So it holds up to twice the limit of a queue.
+func (cm *Manager) Replies(ctx context.Context, from *Cluster, cur Cursor) iter.Seq2[*Reply, error] {
+	return func(yield func(*Reply, error) bool) {
 		s, err := cm.NewStream(ctx, from, cur)
-		if err != nil {
-			yield(Reply{}, err)
-			return
+		if err == nil {
+			defer s.Close()
 		}
-		defer s.Close()
-		for {
-			r, err := s.Next()
-			if err == io.EOF || !yield(r, err) || err != nil {
-				return
+		for batch := []Reply(nil); err == nil; {
+			batch, err = s.swapQueue(batch)
+			for i := 0; i < len(batch) && ctx.Err() == nil; i++ {
+				if !yield(&batch[i], nil) {
+					return
+				}
 			}
+		}
+		if err != io.EOF {
+			yield(new(Reply), err)
 		}
 	}
 }
@@ -386,13 +404,13 @@ func (sub *subscription) takeReply(r Reply) {
 	case r.Err != nil:
 		s.handleError(r.Err)
 	default:
-		s.pushReply(r)
+		s.pushReply(&r)
 	}
 
 	full, dedicated := s.isFull(), sub.conn == s.dedicated
 	queued, isOpen := len(s.queue)-s.head, s.state == streamOpen
 	s.mu.Unlock()
-	if queued > 0 || !isOpen || isFirst && sub.isAcknowledged {
+	if queued > 0 && (!r.isFollowed || queued%maxUnannounced == 0) || full || !isOpen || isFirst && sub.isAcknowledged {
 		s.wakeReader()
 	}
 	switch {
@@ -461,20 +479,21 @@ func (s *Stream) handleError(err error) {
 }
 
 // pushReply queues an answer unless it is a repeated one. mu is held.
-func (s *Stream) pushReply(r Reply) {
+func (s *Stream) pushReply(r *Reply) {
 	s.refusals, s.from, s.accepted = 0, s.latest.conn.Cluster, true
 	if s.latest.beginsNow {
 		s.from.noteRev(r.Rev)
 	}
-	s.noted = r
-	isNew := r.Has(proto.Response_VALID) && s.cursor.NoteReply(&s.noted)
-	if r, s.noted = s.noted, (Reply{}); isNew {
-		if s.head >= max(maxQueue, len(s.queue)/2) {
-			s.compactQueue()
-		}
-		s.queue = append(s.queue, r)
+	if s.head >= max(maxQueue, len(s.queue)/2) {
+		s.compactQueue()
+	}
+	// The cursor gets the copy in the queue, because a pointer to r would cost an allocation.
+	last := len(s.queue)
+	if s.queue = append(s.queue, *r); r.Has(proto.Response_VALID) && s.cursor.NoteReply(&s.queue[last]) {
 		s.bytes += len(r.Value)
-		s.memory += queuedSize(&r)
+		s.memory += queuedSize(r)
+	} else {
+		s.queue = slices.Delete(s.queue, last, last+1)
 	}
 	if r.Has(proto.Response_DONE) {
 		s.endLocked(io.EOF)

@@ -124,3 +124,15 @@ func answerAll(nc net.Conn, id string) {
 		}
 	}
 }
+
+// Answers that arrive together wake the reader once, after the last one.
+func TestAnswersShareWakeUp(t *testing.T) {
+	s := silentWatch(t, WatchCursor{Glob: "/a*", From: 1})
+	for rev := int64(1); rev <= 3; rev++ {
+		assert.Equal(t, 0, len(s.ready))
+		s.latest.takeReply(Reply{flags: 5, Rev: rev, isFollowed: rev < 3})
+	}
+	assert.Equal(t, 1, len(s.ready))
+	batch, err := s.swapQueue(nil)
+	assert.T(t, err == nil && len(batch) == 3 && !s.HasPending(), batch, err)
+}

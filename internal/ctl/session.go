@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // Session is the content of a session's file. Its fields are only information for people.
@@ -76,12 +77,12 @@ func LockOf(file, session string) string {
 }
 
 // placeName matches the end of the path of a place: the generated name of a session, and a suffix.
-var placeName = regexp.MustCompile(`/[A-Z2-7]{26}-[^/]+$`)
+var placeName = lazy.Regexp(`/[A-Z2-7]{26}-[^/]+$`)
 
 // LockByName returns the lock's directory if a file has the name of a place in a queue, and otherwise "".
 // Unlike LockOf, it works after the session has ended.
 func LockByName(file string) string {
-	if at := placeName.FindStringIndex(file); at != nil {
+	if at := placeName().FindStringIndex(file); at != nil {
 		return file[:at[0]]
 	}
 	return ""

@@ -17,11 +17,12 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 const version = 1
@@ -206,7 +207,7 @@ func decodeCopy(text []byte, source Source, cluster string) (Content, error) {
 }
 
 // copyStart matches the beginning of every copy, without white space.
-var copyStart = regexp.MustCompile(`^\{"version":\d+,"time":"`)
+var copyStart = lazy.Regexp(`^\{"version":\d+,"time":"`)
 
 // checkReplaceable returns an error if writing content would destroy data that the cluster cannot supply
 // again: the existing file is not a saved copy, or it has another cluster's files while content is
@@ -224,7 +225,7 @@ func (c *Copy) checkReplaceable(content Content) error {
 	r := bufio.NewReader(f)
 	start, _ := r.Peek(512) // the file may be shorter
 	start = bytes.Join(bytes.Fields(start), nil)
-	if !copyStart.Match(start) && !bytes.HasPrefix(fmt.Appendf(nil, `{"version":%d,"time":"`, version), start) {
+	if !copyStart().Match(start) && !bytes.HasPrefix(fmt.Appendf(nil, `{"version":%d,"time":"`, version), start) {
 		return errors.New("that file is not a saved copy: name another one, or delete it")
 	}
 

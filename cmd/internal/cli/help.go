@@ -41,7 +41,7 @@ func (p *Program) helpVerb() *Verb {
 // words it explains the program.
 func (p *Program) Help(out io.Writer, words []string) error {
 	if len(words) > 0 && p.Manual != nil {
-		page := pageAddress.FindStringSubmatch(words[0])
+		page := pageAddress().FindStringSubmatch(words[0])
 		switch {
 		case page != nil:
 			return p.printPage(out, page[1], page[2])

@@ -6,9 +6,10 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // manualTopic is the topic of the help that lists the pages of the manual.
@@ -16,16 +17,16 @@ const manualTopic = "manual"
 
 var (
 	// pageAddress matches a page and its section, as links, messages and alerts name them.
-	pageAddress = regexp.MustCompile(`^(?:.*doc/|(?:\.\./)+)?([^#]+\.md)(?:#(.*))?$`)
+	pageAddress = lazy.Regexp(`^(?:.*doc/|(?:\.\./)+)?([^#]+\.md)(?:#(.*))?$`)
 
-	headingLine = regexp.MustCompile(`^(#+) +(.*)`)
-	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+	headingLine = lazy.Regexp(`^(#+) +(.*)`)
+	notInAnchor = lazy.Regexp(`[^\p{L}\p{N} _-]`)
 
 	// renamedHeading matches a heading, and below it the anchors of its former names, which links still use.
-	renamedHeading = regexp.MustCompile(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
+	renamedHeading = lazy.Regexp(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
 
 	// hiddenComment matches a comment for tests or generators, on its own line or within one.
-	hiddenComment = regexp.MustCompile(`(?m)^<!--.*-->\n| <!--.*?-->`)
+	hiddenComment = lazy.Regexp(`(?m)^<!--.*-->\n| <!--.*?-->`)
 )
 
 // page is a page of the manual. path is relative to the repository's root.
@@ -101,7 +102,7 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 }
 
 // lineStart matches the indentation of a line, including a list marker such as "- " or "1. ".
-var lineStart = regexp.MustCompile(`^ *(?:- |\d+\. )?`)
+var lineStart = lazy.Regexp(`^ *(?:- |\d+\. )?`)
 
 // wrapProse breaks the paragraphs and lists of a page between words, unless width is 0. Code, which
 // people copy, headings and tables keep their lines.
@@ -109,7 +110,7 @@ func wrapProse(page string, width int) string {
 	var b strings.Builder
 	inCode := false
 	for line := range strings.Lines(page) {
-		start := lineStart.FindString(line)
+		start := lineStart().FindString(line)
 		rest := line[len(start):]
 		if strings.HasPrefix(rest, "```") {
 			inCode = !inCode
@@ -127,13 +128,13 @@ func wrapProse(page string, width int) string {
 // visibleText returns a page without the HTML that a browser hides: comments, and the old anchors of
 // renamed headings.
 func visibleText(page string) string {
-	return hiddenComment.ReplaceAllString(renamedHeading.ReplaceAllString(page, "$1"), "")
+	return hiddenComment().ReplaceAllString(renamedHeading().ReplaceAllString(page, "$1"), "")
 }
 
 // titleOf returns the first heading of a page.
 func titleOf(page string) string {
 	for line := range strings.Lines(page) {
-		heading := headingLine.FindStringSubmatch(line)
+		heading := headingLine().FindStringSubmatch(line)
 		if heading != nil {
 			return heading[2]
 		}
@@ -155,7 +156,7 @@ func splitSections(page string) (sections []section) {
 		if strings.HasPrefix(line, "```") {
 			inCode = !inCode
 		}
-		if heading := headingLine.FindStringSubmatch(line); heading != nil && !inCode {
+		if heading := headingLine().FindStringSubmatch(line); heading != nil && !inCode {
 			anchor := anchorOf(heading[2])
 			uses[anchor]++
 			if uses[anchor] > 1 {
@@ -190,7 +191,7 @@ func sectionOf(page, anchor string) string {
 
 // currentAnchor translates the former anchor of a renamed heading, and returns any other unchanged.
 func currentAnchor(page, anchor string) string {
-	for _, renamed := range renamedHeading.FindAllStringSubmatch(page, -1) {
+	for _, renamed := range renamedHeading().FindAllStringSubmatch(page, -1) {
 		if strings.Contains(renamed[3], `<a id="`+anchor+`">`) {
 			return anchorOf(renamed[2])
 		}
@@ -200,5 +201,5 @@ func currentAnchor(page, anchor string) string {
 
 // anchorOf returns the name of a heading in links.
 func anchorOf(heading string) string {
-	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
+	return strings.ReplaceAll(notInAnchor().ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }

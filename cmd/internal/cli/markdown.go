@@ -2,8 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // Markdown returns the program's page in doc/commands, which has the texts of its help.
@@ -137,17 +138,17 @@ const manualAddress = `"doozer help doc/`
 var (
 	// helpWord matches a word with the punctuation around it. A quotation, a JSON object and an output
 	// flag such as "-o json" count as one word each.
-	helpWord = regexp.MustCompile(`(\(*)("[^"]+"|'[^']+'|\{\S+\}|-o json|-o raw|\S+?)([.,:;)]*)( |$)`)
+	helpWord = lazy.Regexp(`(\(*)("[^"]+"|'[^']+'|\{\S+\}|-o json|-o raw|\S+?)([.,:;)]*)( |$)`)
 
 	// codeWord matches what a user types: a flag, path, variable, placeholder, glob or URL.
-	codeWord = regexp.MustCompile(`^(--?[a-z]|--$|[/~{'])|[_<*$=\\[]|://`)
+	codeWord = lazy.Regexp(`^(--?[a-z]|--$|[/~{'])|[_<*$=\\[]|://`)
 )
 
 // inline converts prose to one line of Markdown. Help texts have no markup, so inline guesses which
 // words are code.
 func (m *markdownPage) inline(text string) string {
 	var b strings.Builder
-	for _, parts := range helpWord.FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
+	for _, parts := range helpWord().FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
 		b.WriteString(parts[1] + m.word(parts[2]) + parts[3] + parts[4])
 	}
 	return b.String()
@@ -166,7 +167,7 @@ func (m *markdownPage) word(word string) string {
 	switch {
 	case quoted && m.links[word] != "":
 		return fmt.Sprintf("[`%s`](%s)", word, m.links[word])
-	case quoted || codeWord.MatchString(word):
+	case quoted || codeWord().MatchString(word):
 		return "`" + word + "`"
 	}
 	return word

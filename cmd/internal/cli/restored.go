@@ -2,10 +2,10 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // RestoredCounts counts the settings below /ctl and the keys with etcd leases in a saved tree, for the
@@ -16,13 +16,13 @@ type RestoredCounts struct {
 }
 
 // etcdLease matches the name of a session that doozer-etcd has created, for any -dir.
-var etcdLease = regexp.MustCompile(`:[0-9a-f]{16}$`)
+var etcdLease = lazy.Regexp(`:[0-9a-f]{16}$`)
 
 // AddFile updates the counts for one file of the saved tree, if it is a setting or ties a key to an etcd
 // lease.
 func (c *RestoredCounts) AddFile(path string, value []byte) {
 	c.Add(path)
-	if strings.HasPrefix(path, ctl.Links+"/") && etcdLease.Match(value) {
+	if strings.HasPrefix(path, ctl.Links+"/") && etcdLease().Match(value) {
 		c.leasedKeys++
 	}
 }

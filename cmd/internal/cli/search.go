@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // A search shows its best matches, about one screen of them.
@@ -28,7 +29,7 @@ const (
 )
 
 // markdownLink matches a link, and captures its text.
-var markdownLink = regexp.MustCompile(`\[([^\]]*)\]\([^)]*\)`)
+var markdownLink = lazy.Regexp(`\[([^\]]*)\]\([^)]*\)`)
 
 // query holds the words of a search, each in lower case, without punctuation, and with a leading space.
 type query []string
@@ -144,11 +145,11 @@ func (q query) findFirst(words []string) int {
 }
 
 // markup matches code, and the signs of bold type and tables outside of code.
-var markup = regexp.MustCompile("(?m)^```(?s:.*?)^```|^    .*|`[^`\n]*`|" + `\*\*|\||---+:?`)
+var markup = lazy.Regexp("(?m)^```(?s:.*?)^```|^    .*|`[^`\n]*`|" + `\*\*|\||---+:?`)
 
 // plainText returns Markdown without its markup. Globs and pipes in code stay as they are.
 func plainText(text string) string {
-	return markup.ReplaceAllStringFunc(markdownLink.ReplaceAllString(text, "$1"), func(found string) string {
+	return markup().ReplaceAllStringFunc(markdownLink().ReplaceAllString(text, "$1"), func(found string) string {
 		switch found[0] {
 		case ' ':
 			return found

@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // maxCell is the length of the longest cell that widens its column. A longer one shifts the rest of
@@ -11,20 +12,20 @@ import (
 const maxCell = 48
 
 var (
-	markdownTable = regexp.MustCompile(`(?m)^\|.*\|\n\|[-:| ]+\|\n(?:\|.*\|\n)*`)
-	tableCell     = regexp.MustCompile(`((?:\\.|[^|\\])*)\|`)
+	markdownTable = lazy.Regexp(`(?m)^\|.*\|\n\|[-:| ]+\|\n(?:\|.*\|\n)*`)
+	tableCell     = lazy.Regexp(`((?:\\.|[^|\\])*)\|`)
 )
 
 // alignTables pads the cells of a page's tables, so that the columns line up in a terminal. The
 // result is still Markdown.
-func alignTables(page string) string { return markdownTable.ReplaceAllStringFunc(page, alignTable) }
+func alignTables(page string) string { return markdownTable().ReplaceAllStringFunc(page, alignTable) }
 
 func alignTable(table string) string {
 	var rows [][]string
 	widths := map[int]int{}
 	for line := range strings.Lines(table) {
 		var row []string
-		for column, m := range tableCell.FindAllStringSubmatch(line[1:], -1) {
+		for column, m := range tableCell().FindAllStringSubmatch(line[1:], -1) {
 			cell := strings.TrimSpace(m[1])
 			row = append(row, cell)
 			if width := utf8.RuneCountInString(cell); width <= maxCell {

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -19,31 +19,31 @@ const reference = `([\w./-]+|.* .*)`
 
 var (
 	// unitSetting matches the directives by which a systemd unit loads secrets from other files.
-	unitSetting = regexp.MustCompile(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
+	unitSetting = lazy.Regexp(`^(EnvironmentFile|(Load|Set|Import)Credential(Encrypted)?)$`)
 
 	// unexpanded matches a secret that is one whole reference of a shell, a template or the manual, and
 	// so was meant to be replaced. A random secret can begin with $, so a name without brackets has to be
 	// in one case.
-	unexpanded = regexp.MustCompile(`^(\$([A-Z_][A-Z0-9_]*|[a-z_][a-z0-9_]*)|\$\{` + reference + `(:?[-?=].*)?\}|` +
+	unexpanded = lazy.Regexp(`^(\$([A-Z_][A-Z0-9_]*|[a-z_][a-z0-9_]*)|\$\{` + reference + `(:?[-?=].*)?\}|` +
 		`\$\(` + reference + "\\)|`" + reference + "`|<" + reference + `>|\$?\{\{` + reference + `\}\})$`)
 
 	// joinedSecret matches a secret to which another one was appended without a line feed.
-	joinedSecret = regexp.MustCompile(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)
+	joinedSecret = lazy.Regexp(`.(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)=`)
 
 	// sameInShell matches the values that systemd and the shell read in the same way.
-	sameInShell = regexp.MustCompile("^('[^']*'|\"[^\"$`]*\"|[^\\s'\"$`;&|<>()\\\\]*)$")
+	sameInShell = lazy.Regexp("^('[^']*'|\"[^\"$`]*\"|[^\\s'\"$`;&|<>()\\\\]*)$")
 )
 
 // checkMeant returns an error if the secret in a node's variable is a mistake that leaves the cluster
 // unprotected. An old secret passes, so that a running cluster can rotate such a secret away.
 func checkMeant(variable, secret string) error {
 	const replace = "If nodes run with this secret, rotate it: doozer help doc/security.md#rotate-a-secret"
-	switch later := joinedSecret.FindStringSubmatch(secret); {
+	switch later := joinedSecret().FindStringSubmatch(secret); {
 	case strings.HasSuffix(variable, "_OLD"), variable == secretenv.UserVariable:
 	case later != nil:
 		return fmt.Errorf("%s contains the line of %s, which is therefore not set: a line break is missing. %s",
 			variable, later[1], replace)
-	case unexpanded.MatchString(secret):
+	case unexpanded().MatchString(secret):
 		return fmt.Errorf("%s is a command, a variable or a placeholder. Nothing expands it, so others "+
 			"could guess the secret. %s", variable, replace)
 	}
@@ -75,7 +75,7 @@ func checkSecretLines(path, text string, warn func(text string)) error {
 		at := fmt.Sprintf("%s:%d: ", path, i+1)
 		name, value, _ := strings.Cut(line, "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
-		if unitSetting.MatchString(name) {
+		if unitSetting().MatchString(name) {
 			misplaced = errors.New(at + name + " works only in a unit, and sets no secret here: remove the line")
 		}
 		if !slices.Contains(secretenv.Variables(), name) {
@@ -88,7 +88,7 @@ func checkSecretLines(path, text string, warn func(text string)) error {
 			return fmt.Errorf("%s%w", at, err)
 		case secret == "" && (name == secretenv.RWVariable || name == secretenv.ROVariable):
 			warn(at + name + " is empty: a node refuses that, unless it is open on purpose")
-		case !sameInShell.MatchString(value):
+		case !sameInShell().MatchString(value):
 			warn(at + name + " may not be the secret that it seems: systemd keeps comments, $ and ; as a part " +
 				"of it, and drops backslashes. Put the secret in single quotes, with nothing after them")
 		case set[name] != "" && set[name] != secret:

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
@@ -56,15 +56,15 @@ const (
 )
 
 var (
-	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	exported     = regexp.MustCompile(`^export[ \t]`)
-	escaped      = regexp.MustCompile(`\\.`) // matches an escape sequence within double quotes
+	variableName = lazy.Regexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	exported     = lazy.Regexp(`^export[ \t]`)
+	escaped      = lazy.Regexp(`\\.`) // matches an escape sequence within double quotes
 
 	// laterVariable finds a variable that has become a part of another one's value.
-	laterVariable = regexp.MustCompile(`\s(DOOZER_[A-Z_]+)[ \t]*=`)
+	laterVariable = lazy.Regexp(`\s(DOOZER_[A-Z_]+)[ \t]*=`)
 
 	// innerSecret finds the assignment of a secret in a value, as in the Environment= of a unit.
-	innerSecret = regexp.MustCompile(`\b(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)[ \t]*=`)
+	innerSecret = lazy.Regexp(`\b(DOOZER_[A-Z_]*(?:SECRET|USER)[A-Z_]*)[ \t]*=`)
 )
 
 // findIgnoredLine returns the first line that systemd would not read as its author meant it, and
@@ -95,7 +95,7 @@ func firstEntry(lines []string) []string {
 	}
 	for n, rest := 1, value; n < len(lines); n, rest = n+1, lines[n] {
 		if quote == `"` {
-			rest = escaped.ReplaceAllString(rest, "")
+			rest = escaped().ReplaceAllString(rest, "")
 		}
 		if strings.Contains(rest, quote) {
 			quote = ""
@@ -118,7 +118,7 @@ func isComment(line string) bool {
 func faultOfEntry(entry string) string {
 	first, continued, _ := strings.Cut(entry, "\n")
 	if isComment(first) {
-		if laterVariable.MatchString("\n" + continued) {
+		if laterVariable().MatchString("\n" + continued) {
 			return "the backslash at the end of this comment makes systemd ignore the next line: remove it"
 		}
 		return ""
@@ -126,16 +126,16 @@ func faultOfEntry(entry string) string {
 
 	name, value, assigns := strings.Cut(entry, "=")
 	name = strings.Trim(name, " \t")
-	inner := innerSecret.FindStringSubmatch(value)
-	switch later := laterVariable.FindStringSubmatch(value); {
+	inner := innerSecret().FindStringSubmatch(value)
+	switch later := laterVariable().FindStringSubmatch(value); {
 	case !assigns:
 		return `systemd ignores a line without "=": ` + lineForm
 	case strings.HasPrefix(name, byteOrderMark):
 		return "systemd ignores a line that begins with a byte order mark: save the file as UTF-8 without one. " +
 			mayBeLogged
-	case exported.MatchString(name):
+	case exported().MatchString(name):
 		return `systemd ignores a line that begins with "export": ` + lineForm + ". " + mayBeLogged
-	case !variableName.MatchString(name):
+	case !variableName().MatchString(name):
 		return `systemd ignores this line, since the text before "=" is not the name of a variable: ` + lineForm +
 			". " + mayBeLogged
 	case !utf8.ValidString(value):

@@ -3,24 +3,25 @@ package settings
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // shellWord matches the parts of a path that only a shell expands: ~ and variables.
-var shellWord = regexp.MustCompile(`^~|\$[A-Za-z_{]\w*}?`)
+var shellWord = lazy.Regexp(`^~|\$[A-Za-z_{]\w*}?`)
 
 // remotePlace matches the start of a URL, or user@host: as in scp and rsync.
-var remotePlace = regexp.MustCompile(`^([\w+.-]+:/+|[\w.-]+@[\w.-]+:)`)
+var remotePlace = lazy.Regexp(`^([\w+.-]+:/+|[\w.-]+@[\w.-]+:)`)
 
 // CheckLocal returns an error if a path looks like a URL or a path on another machine.
 func CheckLocal(path string) error {
-	if !remotePlace.MatchString(path) {
+	if !remotePlace().MatchString(path) {
 		return nil
 	}
 	return fmt.Errorf("%q is treated as a path on this machine, since Doozer writes to no bucket or other host: "+
 		"use a local directory, and copy snapshots from there (doozer help doc/backup.md#copy-the-backup-off-site)",
-		remotePlace.FindString(path)+"...") // the rest of the path can contain a password
+		remotePlace().FindString(path)+"...") // the rest of the path can contain a password
 }
 
 // CheckNewFolder returns an error if a local directory does not exist, and its path is a URL, or has a ~
@@ -29,7 +30,7 @@ func CheckLocal(path string) error {
 // data.
 func CheckNewFolder(path string) error {
 	_, err := os.Lstat(path)
-	word := shellWord.FindString(path)
+	word := shellWord().FindString(path)
 	switch {
 	case err == nil:
 		return nil
@@ -41,13 +42,13 @@ func CheckNewFolder(path string) error {
 
 // upToComment matches a path up to the end of the component in which a comment seems to begin:
 // "/data # old" in "/data # old/x".
-var upToComment = regexp.MustCompile(`^(.*\s[#;]|.*[#;]\s|[#;])[^/]*`)
+var upToComment = lazy.Regexp(`^(.*\s[#;]|.*[#;]\s|[#;])[^/]*`)
 
 // checkComment returns an error if data-dir would create a directory with a trailing comment in its
 // name. The name is accepted if it is quoted, or if the directory exists. literal is the value as
 // written, including any quotes.
 func checkComment(s Setting, literal string) error {
-	named := upToComment.FindString(s.Value)
+	named := upToComment().FindString(s.Value)
 	isQuoted := strings.TrimSpace(literal) != s.Value
 	if s.Flag != "data-dir" || named == "" || isQuoted {
 		return nil

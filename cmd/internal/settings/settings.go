@@ -9,13 +9,13 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/agnivade/levenshtein"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/redact"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/internal/text/variables"
@@ -244,15 +244,15 @@ func suggestName(prefix, wrong string, names map[string]string) string {
 }
 
 // wrongValue matches the error of package flag about a value.
-var wrongValue = regexp.MustCompile(`(?s)^invalid (boolean )?value (".*") for (?:flag )?-([^ ]+): (.*)$`)
+var wrongValue = lazy.Regexp(`(?s)^invalid (boolean )?value (".*") for (?:flag )?-([^ ]+): (.*)$`)
 
 // flagName matches anything that looks like the name of a flag, including combined short flags such as
 // -rf.
-var flagName = regexp.MustCompile(`^([A-Za-z0-9]{1,3}|[a-z][a-z_.-]{0,39})$`)
+var flagName = lazy.Regexp(`^([A-Za-z0-9]{1,3}|[a-z][a-z_.-]{0,39})$`)
 
 // MayBeFlagName reports whether an error may quote an unknown flag. Anything else after a dash is
 // probably a value, such as a key or a password.
-func MayBeFlagName(name string) bool { return flagName.MatchString(name) }
+func MayBeFlagName(name string) bool { return flagName().MatchString(name) }
 
 // NoFlag is the error text for an argument that begins with a dash, but fails MayBeFlagName.
 const NoFlag = "an argument begins with a dash, but is not a flag: write -- before such a value"
@@ -262,7 +262,7 @@ const NoFlag = "an argument begins with a dash, but is not a flag: write -- befo
 // form.
 func ExplainFlag(err error) error {
 	text := err.Error()
-	if parts := wrongValue.FindStringSubmatch(text); parts != nil {
+	if parts := wrongValue().FindStringSubmatch(text); parts != nil {
 		text = "-" + parts[3] + ": " + parts[4]
 		if value, err := strconv.Unquote(parts[2]); err == nil && parts[1] != "" {
 			text = "-" + parts[3] + ": " + strconv.Quote(redact.Address(value)) + " is neither true nor false"

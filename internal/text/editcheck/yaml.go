@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // YAMLEntries returns an upper bound for the entries of lists and mappings in a file that Check parses as YAML,
@@ -22,13 +23,13 @@ func YAMLEntries(name string, text []byte) (entries int) {
 }
 
 // versionDirective matches the directive of YAML 1.2. The library reads that syntax, but refuses the directive.
-var versionDirective = regexp.MustCompile(`(?m)^(\x{FEFF}?%YAML[ \t]+1\.)2\b`)
+var versionDirective = lazy.Regexp(`(?m)^(\x{FEFF}?%YAML[ \t]+1\.)2\b`)
 
 // ReadYAML calls visit with each document of a text. It builds no values, so aliases are not
 // expanded, and any tag is allowed.
 func ReadYAML(text []byte, visit func(document *yaml.Node)) error {
 	if bytes.Contains(text, []byte("%YAML")) {
-		text = versionDirective.ReplaceAll(text, []byte("${1}1"))
+		text = versionDirective().ReplaceAll(text, []byte("${1}1"))
 	}
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node

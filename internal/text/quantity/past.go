@@ -2,9 +2,10 @@ package quantity
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // PastForms shows the forms that ParsePast reads, for help texts and errors.
@@ -35,7 +36,7 @@ func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 		return now.Add(-ago), nil
 	}
 
-	p := pastPattern.FindStringSubmatch(strings.ToLower(text))
+	p := pastPattern().FindStringSubmatch(strings.ToLower(text))
 	if p == nil {
 		return time.Time{}, explainPast(text)
 	}
@@ -86,18 +87,18 @@ func ParsePastIn(text string, now time.Time, tz string) (time.Time, error) {
 
 // pastPattern matches a day, a time of the day and a zone, in lower case. Only the time is
 // required.
-var pastPattern = regexp.MustCompile(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
+var pastPattern = lazy.Regexp(`^(?:(\d{4}-\d\d-\d\d)[t ]|(today|yesterday) )?` +
 	`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$`)
 
 // namesUTC matches the values of TZ that mean UTC: its names, which a machine without zone files
 // does not know, and POSIX's form with the offset 0 and no summer time.
-var namesUTC = regexp.MustCompile(`^(?i:(Etc/)?(UTC|UCT|GMT([+-]?0)?|Universal|Greenwich|Zulu|Z))$|` +
+var namesUTC = lazy.Regexp(`^(?i:(Etc/)?(UTC|UCT|GMT([+-]?0)?|Universal|Greenwich|Zulu|Z))$|` +
 	`^([A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)[+-]?0+(:0+){0,2}$`)
 
 // checkTZ returns an error if the local zone is UTC only because Go has not understood TZ.
 func checkTZ(tz string, local *time.Location) error {
 	name := strings.TrimPrefix(tz, ":")
-	if local.String() != "UTC" || name == "" || namesUTC.MatchString(name) {
+	if local.String() != "UTC" || name == "" || namesUTC().MatchString(name) {
 		return nil
 	}
 	return fmt.Errorf("TZ=%.40q %s", tz, noZone)

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // errOctal is the error of a number such as 0100, which is 64 in some languages and 100 for most
@@ -27,10 +28,10 @@ func ParseUint(text string, bits int) (uint64, error) {
 	return parseWhole(text, bits, strconv.ParseUint)
 }
 
-var leadingZero = regexp.MustCompile(`^[+-]?0[0-9_]+$`)
+var leadingZero = lazy.Regexp(`^[+-]?0[0-9_]+$`)
 
 func parseWhole[T int64 | uint64](text string, bits int, parse func(string, int, int) (T, error)) (T, error) {
-	if !leadingZero.MatchString(text) {
+	if !leadingZero().MatchString(text) {
 		return parse(text, 0, bits)
 	}
 	text = strings.ReplaceAll(text, "_", "")
@@ -52,10 +53,10 @@ func ParseSeconds(text string) (time.Duration, error) {
 }
 
 // days matches the units that time.ParseDuration lacks.
-var days = regexp.MustCompile(`([0-9.]+)([dw])`)
+var days = lazy.Regexp(`([0-9.]+)([dw])`)
 
 func parseUnits(text string) (time.Duration, bool) {
-	text = days.ReplaceAllStringFunc(strings.TrimSpace(text), func(part string) string {
+	text = days().ReplaceAllStringFunc(strings.TrimSpace(text), func(part string) string {
 		n, err := strconv.ParseFloat(part[:len(part)-1], 64)
 		if err != nil {
 			return part // as in 1.2.5d, which is not a duration
@@ -70,26 +71,26 @@ func parseUnits(text string) (time.Duration, bool) {
 }
 
 // minutesAndSeconds matches a time such as 1m30.
-var minutesAndSeconds = regexp.MustCompile(`m[0-9.]+$`)
+var minutesAndSeconds = lazy.Regexp(`m[0-9.]+$`)
 
 func parseSecondsOrUnits(text string) (time.Duration, bool) {
 	text = strings.TrimSpace(text)
 	if n, err := strconv.ParseFloat(text, 64); err == nil && math.Abs(n) < 1e9 {
 		return time.Duration(n * float64(time.Second)), true
 	}
-	if minutesAndSeconds.MatchString(text) {
+	if minutesAndSeconds().MatchString(text) {
 		text += "s"
 	}
 	return parseUnits(text)
 }
 
 // thousands matches a comma that probably separates thousands, as in 1,000.
-var thousands = regexp.MustCompile(`[1-9][0-9]*,[0-9]{3}(?:[^0-9]|$)`)
+var thousands = lazy.Regexp(`[1-9][0-9]*,[0-9]{3}(?:[^0-9]|$)`)
 
 // decimalComma returns the text with a point in place of its decimal comma. It reports whether
 // there is one.
 func decimalComma(text string) (point string, ok bool) {
-	return strings.Replace(text, ",", ".", 1), strings.Contains(text, ",") && !thousands.MatchString(text)
+	return strings.Replace(text, ",", ".", 1), strings.Contains(text, ",") && !thousands().MatchString(text)
 }
 
 // parseTime calls parse. If that rejects the text, the error shows the right form. For a decimal

@@ -2,17 +2,17 @@ package quantity
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/store"
 )
 
 // sizeForm is a number, with commas between groups of three digits or without, and a unit.
-var sizeForm = regexp.MustCompile(`^([1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]*)((?:\.[0-9]*)?)[\s\p{Z}]*([A-Za-z]*)$`)
+var sizeForm = lazy.Regexp(`^([1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]*)((?:\.[0-9]*)?)[\s\p{Z}]*([A-Za-z]*)$`)
 
 // ParseSize reads a number of bytes, which may have a unit: 500000, 64MB, 1.5GiB. For a text that it
 // accepts, the result is that of store.ParseSize, by which nodes read quotas. But that function silently
@@ -21,10 +21,10 @@ var sizeForm = regexp.MustCompile(`^([1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]*)((?:\.
 func ParseSize(text string) (int64, error) {
 	text = strings.TrimSpace(text)
 	n, err := store.ParseSize([]byte(text))
-	parts := sizeForm.FindStringSubmatch(text)
+	parts := sizeForm().FindStringSubmatch(text)
 	point, isDecimal := decimalComma(text)
 	switch {
-	case err == nil && parts == nil && isDecimal && sizeForm.MatchString(point):
+	case err == nil && parts == nil && isDecimal && sizeForm().MatchString(point):
 		return 0, fmt.Errorf("%.40q has a comma: write %s", text, point)
 	case err != nil || parts == nil:
 		return 0, fmt.Errorf("%.40q is not a size: write bytes, as in 500000, or a unit, as in 64MB or 1.5GiB", text)

@@ -6,20 +6,20 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"regexp"
 	"strings"
 
 	"github.com/ha/doozer/internal/sys/journald"
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // hidden replaces everything that is not shown.
 const hidden = "…"
 
 var (
-	plain = regexp.MustCompile(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`) // matches the characters of hosts and ports
+	plain = lazy.Regexp(`^[A-Za-z0-9.:/_\[\], \t\r\n-]*`) // matches the characters of hosts and ports
 	// port matches host:port where the port is not a number, and so may be a secret.
-	port = regexp.MustCompile(`^([^:\[\]]*|\[[^\]]*\]):(.*[^0-9 \t\r\n].*)$`)
-	file = regexp.MustCompile(`^[A-Za-z0-9.:_/\\~ -]*$`)
+	port = lazy.Regexp(`^([^:\[\]]*|\[[^\]]*\]):(.*[^0-9 \t\r\n].*)$`)
+	file = lazy.Regexp(`^[A-Za-z0-9.:_/\\~ -]*$`)
 )
 
 // Secret returns the placeholder for a secret. An empty secret stays empty, to show that none is set.
@@ -48,13 +48,13 @@ func redactHost(text string) string {
 	parts := strings.Split(text, ",")
 	for i, part := range parts {
 		rest := part[strings.LastIndex(part, "/")+1:] // skip a scheme such as http://
-		parts[i] = strings.TrimSuffix(part, rest) + port.ReplaceAllString(rest, "${1}:"+hidden)
+		parts[i] = strings.TrimSuffix(part, rest) + port().ReplaceAllString(rest, "${1}:"+hidden)
 	}
 
 	if known := strings.Join(parts, ","); known != text && !strings.Contains(text, "@") {
 		return known
 	}
-	shown := plain.FindString(text)
+	shown := plain().FindString(text)
 	switch {
 	case shown == text:
 		return text
@@ -72,7 +72,7 @@ func redactOption(text string) string {
 	case "ca", "cn", "un":
 		return name + "=" + redactHost(value)
 	case "tlsca", "tlscert", "tlskey":
-		if file.MatchString(value) {
+		if file().MatchString(value) {
 			return text
 		}
 		return name + "=" + hidden
@@ -83,16 +83,16 @@ func redactOption(text string) string {
 }
 
 // secretOption matches the option with a secret, also in percent-encoded form.
-var secretOption = regexp.MustCompile(`(?i)((?:^|[^a-z0-9]|%[0-9a-f]{2})(?:s|%73)(?:k|%6b)(?:=|%3d))[^\s&"'` + "`" +
+var secretOption = lazy.Regexp(`(?i)((?:^|[^a-z0-9]|%[0-9a-f]{2})(?:s|%73)(?:k|%6b)(?:=|%3d))[^\s&"'` + "`" +
 	`]+`)
 
 // password matches the password in user:password@host.
-var password = regexp.MustCompile(`:[^\s:@/"']+@`)
+var password = lazy.Regexp(`:[^\s:@/"']+@`)
 
 // Message removes the secrets from all addresses in a message. Programs use it for the error with
 // which they end, since errors of libraries quote their input.
 func Message(text string) string {
-	return password.ReplaceAllString(secretOption.ReplaceAllString(text, "${1}"+hidden), ":"+hidden+"@")
+	return password().ReplaceAllString(secretOption().ReplaceAllString(text, "${1}"+hidden), ":"+hidden+"@")
 }
 
 // NewLog returns a log that removes the secrets from addresses: see Attr. It writes JSON if the format

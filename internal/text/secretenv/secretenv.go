@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
@@ -94,13 +94,13 @@ func readLine(path string) (string, error) {
 }
 
 // assignment matches the beginning of a line for a shell or an environment file.
-var assignment = regexp.MustCompile(`^(?:export[ \t]+)?(DOOZER_[A-Z_]+)[ \t]*=`)
+var assignment = lazy.Regexp(`^(?:export[ \t]+)?(DOOZER_[A-Z_]+)[ \t]*=`)
 
 // meantBy returns the secret in a line of a secret file, without blanks, quotes or a leading "NAME=".
 // Such a NAME must equal variable.
 func meantBy(variable, line string) (string, error) {
 	text := textfile.Value(line)
-	if set := assignment.FindStringSubmatch(text); set != nil {
+	if set := assignment().FindStringSubmatch(text); set != nil {
 		if set[1] != variable {
 			return "", fmt.Errorf("the file sets %s, and not %s", set[1], variable)
 		}

@@ -2,9 +2,10 @@ package textfile
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // Field is a line of the form "name = value".
@@ -32,12 +33,12 @@ func CutField(line string) (f Field, ok bool) {
 }
 
 // lineStart matches what usually begins a line: a field, or the marker of a PEM block.
-var lineStart = regexp.MustCompile(`(^|\s|\\n)([a-z][\w-]* = |DOOZER_\w+=)|-----(BEGIN|END) `)
+var lineStart = lazy.Regexp(`(^|\s|\\n)([a-z][\w-]* = |DOOZER_\w+=)|-----(BEGIN|END) `)
 
 // CheckLineBreaks returns an error if all lines of a text have become one, as after echo without
 // quotes. That line is often a comment, so the text would set nothing.
 func CheckLineBreaks(path, text string) error {
-	if strings.ContainsAny(strings.TrimSpace(text), "\r\n") || len(lineStart.FindAllString(text, 2)) < 2 {
+	if strings.ContainsAny(strings.TrimSpace(text), "\r\n") || len(lineStart().FindAllString(text, 2)) < 2 {
 		return nil
 	}
 	return fmt.Errorf("%s: its line breaks are lost, and all is on one line: copy it again, "+

@@ -3,10 +3,10 @@
 package variables
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/secretenv"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -78,17 +78,17 @@ func (e Environ) Unknown() string {
 
 var (
 	// linkPort matches the variable that each link has, and captures the link's name.
-	linkPort = regexp.MustCompile(`^([^=]+)_PORT=(?:tcp|udp|sctp)://`)
+	linkPort = lazy.Regexp(`^([^=]+)_PORT=(?:tcp|udp|sctp)://`)
 
 	// linkSuffix matches the rest of a variable's name after the name of its link.
-	linkSuffix = regexp.MustCompile(`^_(SERVICE_HOST|NAME|(SERVICE_PORT|PORT|ENV)(_.+)?)$`)
+	linkSuffix = lazy.Regexp(`^_(SERVICE_HOST|NAME|(SERVICE_PORT|PORT|ENV)(_.+)?)$`)
 )
 
 // IsOfLink reports whether a variable describes a Service of Kubernetes, or a linked container of Docker.
 // Both set a group of variables that begin with the name of the Service or container.
 func (e Environ) IsOfLink(name string) bool {
 	return slices.ContainsFunc(e, func(pair string) bool {
-		link := linkPort.FindStringSubmatch(pair)
-		return link != nil && strings.HasPrefix(name, link[1]) && linkSuffix.MatchString(name[len(link[1]):])
+		link := linkPort().FindStringSubmatch(pair)
+		return link != nil && strings.HasPrefix(name, link[1]) && linkSuffix().MatchString(name[len(link[1]):])
 	})
 }

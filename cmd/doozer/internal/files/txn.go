@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/store"
@@ -109,7 +109,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 			continue
 		}
 		err := textfile.ErrCROnly
-		if !loneCR.MatchString(line) {
+		if !loneCR().MatchString(line) {
 			err = s.addStep(line)
 		}
 		if err != nil {
@@ -124,7 +124,7 @@ func (s *steps) addLines(in io.ReadCloser) error {
 }
 
 // loneCR matches a carriage return before another step, which reveals input with CR-only line ends.
-var loneCR = regexp.MustCompile(`\r\s*(check|set|del|\{)`)
+var loneCR = lazy.Regexp(`\r\s*(check|set|del|\{)`)
 
 // wrongStep gives err an exit status. But client.ErrValueTooLarge keeps the status that it has when a
 // node returns it.

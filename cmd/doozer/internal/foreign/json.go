@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/jsonlines"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/quantity"
 	"github.com/ha/doozer/internal/text/strictjson"
 	"github.com/ha/doozer/internal/text/textfile"
@@ -34,7 +34,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 	if bytes.HasPrefix(bytes.TrimSpace(begin), []byte("[")) {
 		return c.readArray(text, name)
 	}
-	if etcdAnswerLine.Match(begin) && len(begin) == maxLog || indentedEtcdAnswer.Match(begin) {
+	if etcdAnswerLine().Match(begin) && len(begin) == maxLog || indentedEtcdAnswer().Match(begin) {
 		return c.readEtcdAnswer(text, name)
 	}
 
@@ -54,7 +54,7 @@ func (c *Contents) readDump(in io.Reader, name string) error {
 		}
 		where := fmt.Sprintf("%s, line %d", name, n)
 		err := c.addLine(lines.Bytes(), where)
-		c.HasNoEnd = c.HasNoEnd || !etcdAnswerLine.Match(lines.Bytes())
+		c.HasNoEnd = c.HasNoEnd || !etcdAnswerLine().Match(lines.Bytes())
 		wrong.AddAt(where, err)
 		if errors.Is(err, errSplit) || errors.Is(err, errSettings) {
 			return wrong.Err()
@@ -224,7 +224,7 @@ const errSplit = validate.Error(`the object does not end in this line: write one
 const errSettings = validate.Error(`this looks like a file of settings, and import reads JSON, as in ` +
 	`{"path":"/a","value":"1"}: to store the whole file as one value, use "doozer put <path> - <file"`)
 
-var settingLine = regexp.MustCompile(`^(---|(export +)?[\w.-]+ *(=|:( |$)))`)
+var settingLine = lazy.Regexp(`^(---|(export +)?[\w.-]+ *(=|:( |$)))`)
 
 // explainLine converts a parse error into a validate.Error, with specific advice if the line has a
 // recognizable other format.
@@ -236,7 +236,7 @@ func explainLine(line string, err error) validate.Error {
 		return "this is a JSON array: write one object a line, as \"jq -c '.[]'\" does"
 	case strings.HasPrefix(line, "#"), strings.HasPrefix(line, "//"), strings.HasPrefix(line, "/*"):
 		return "this is a comment: write one object a line, and nothing else"
-	case settingLine.MatchString(line):
+	case settingLine().MatchString(line):
 		return errSettings
 	case comma && json.Valid([]byte(object)):
 		return "there is a comma after the object: write one object a line, and nothing else"

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // jsonStream reads a JSON text of any size, with a limit for each of its entries.
@@ -83,10 +83,10 @@ func (c *Contents) addEntries(s *jsonStream, name string, wrong *validate.Proble
 
 // etcdAnswerLine matches an answer of etcd, or its beginning, without a line end. The first field is
 // "count" if jq has sorted the fields.
-var etcdAnswerLine = regexp.MustCompile(`^\s*\{("count":\d+,)?"header":[^\r\n]*$`)
+var etcdAnswerLine = lazy.Regexp(`^\s*\{("count":\d+,)?"header":[^\r\n]*$`)
 
 // indentedEtcdAnswer matches the beginning of an answer of etcd in several lines, as jq prints it.
-var indentedEtcdAnswer = regexp.MustCompile(`^\s*\{[ \t]*[\r\n]\s*"(header|count|kvs)"\s*:`)
+var indentedEtcdAnswer = lazy.Regexp(`^\s*\{[ \t]*[\r\n]\s*"(header|count|kvs)"\s*:`)
 
 // readEtcdAnswer reads an answer of etcd, which has all keys in one object, and then the text after it.
 func (c *Contents) readEtcdAnswer(in io.Reader, name string) error {

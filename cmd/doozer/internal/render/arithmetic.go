@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"text/template"
+
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // arithmeticFunctions returns the functions that calculate. They take numbers, and strings that contain
@@ -37,7 +38,7 @@ var (
 )
 
 // decimal matches a number whose exponent is short enough to calculate with.
-var decimal = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?$`)
+var decimal = lazy.Regexp(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,3})?$`)
 
 // toFraction returns the exact value of a number. Its error does not repeat a text, which may be a
 // secret.
@@ -45,7 +46,7 @@ func toFraction(v any) (*big.Rat, error) {
 	if v == nil {
 		return nil, errNull
 	}
-	if text := strings.TrimSpace(fmt.Sprint(withoutSpelling(v))); decimal.MatchString(text) {
+	if text := strings.TrimSpace(fmt.Sprint(withoutSpelling(v))); decimal().MatchString(text) {
 		if r, ok := new(big.Rat).SetString(text); ok {
 			return r, nil
 		}

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/ha/doozer/internal/text/editcheck"
+	"github.com/ha/doozer/internal/text/lazy"
 )
 
 // parseYAML reads one YAML document. It returns the types of parseJSON, and those of unquoted.go.
@@ -87,7 +87,7 @@ func decodeScalar(n *yaml.Node) (v any, err error) {
 }
 
 // leadingZero matches an integer such as 0640, which is octal in YAML 1.1, and decimal in YAML 1.2.
-var leadingZero = regexp.MustCompile(`^[-+]?0[0-9_]+$`)
+var leadingZero = lazy.Regexp(`^[-+]?0[0-9_]+$`)
 
 // yamlNumber returns a number that keeps its text. value is the Go number that the library has read from it.
 //
@@ -104,7 +104,7 @@ func yamlNumber(text string, value any) any {
 		return value
 	case s.value.String() == text && s.value.inYAML() == text:
 		return s.value
-	case leadingZero.MatchString(text):
+	case leadingZero().MatchString(text):
 		s.json = strconv.Quote(text)
 	}
 	return newSpelledNumber(s)

@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	//lint:ignore SA1019 the text form of a message is for people; this is the given dependency that has it
-	"github.com/golang/protobuf/proto"
+	"google.golang.org/protobuf/runtime/protoiface"
 )
 
 // The default limits and port.
@@ -88,4 +87,4 @@ func beginsHTTP(buf []byte) bool {
 
 // Text returns a message as one line for logs and people. Programs must not parse it, because the
 // format may change.
-func Text(m proto.Message) string { return proto.CompactTextString(m) }
+func Text(m protoiface.MessageV1) string { return m.String() }

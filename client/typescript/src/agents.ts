@@ -40,9 +40,6 @@ interface Reply extends AsyncIterable<Uint8Array> {
   readableEnded: boolean;
 }
 
-/** Imports node:https or node:http. It returns the default export, because a named export does not show a program's replacement. */
-export const importHTTP = async (name: string): Promise<Https> => (await importBuiltin(name)).default;
-
 /**
  * Returns a function that reports whether the program may be observing the requests of node:https or node:http, with a mock or a tracer. A
  * wrapper of `request` is often installed before this library loads, so only its source text distinguishes it from the original. Any

@@ -38,13 +38,20 @@ interface Status {
 const maxLinks = 40; // the most symbolic links that are followed to reach a file, as in Linux
 const abandoned = 600_000; // A temporary file that is older than this many milliseconds was left by a program that has died.
 
-/** Imports a module of Node.js. The name is passed as a variable, so that bundlers for browsers do not try to resolve it. */
-export const importBuiltin = (name: string) => import(/* webpackIgnore: true */ /* @vite-ignore */ name);
+/**
+ * Returns a module of Node.js as `require` does, so that it shows a program's replacements of its functions. `import` is only the fallback,
+ * because it evaluates all lazy exports: for node:http it loads the whole code of `fetch`. The name is passed as a variable, so that
+ * bundlers for browsers do not try to resolve it.
+ */
+export async function importBuiltin(name: string) {
+  const { process } = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
+  return process?.getBuiltinModule?.(name) ?? (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).default;
+}
 
 async function loadSystem(): Promise<System> {
   try {
     const [fs, path, crypto, process] = await Promise.all(["node:fs/promises", "node:path", "node:crypto", "node:process"].map(importBuiltin));
-    return { fs, path, crypto, process: process.default };
+    return { fs, path, crypto, process };
   } catch (cause) {
     throw new TypeError("a copy can be saved only where there are files, as in Node.js, and not in a browser", { cause });
   }

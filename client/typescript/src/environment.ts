@@ -30,7 +30,7 @@ export async function findCluster(given: string | undefined, hasCertificate: boo
   if (isPlainObject(given)) throw new TypeError("fromFile takes a path first, as in fromFile(undefined, { timeout: 5000 })");
   if (!("process" in globalThis)) throw new TypeError("a client file can be read in Node.js, and not in a browser");
   const files: Files = await importBuiltin("node:fs");
-  const process: Process = (await importBuiltin("node:process")).default;
+  const process: Process = await importBuiltin("node:process");
   const file = await (given === undefined || given === null ? chooseFile(files, process) : ClientFile.read(files, process, given));
   if (file) return { source: file, options: {} };
 

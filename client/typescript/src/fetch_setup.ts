@@ -1,6 +1,6 @@
 // Detects whether a program has customized the `fetch` of Node.js. The client may bypass `fetch` only if the program cannot notice that.
 // Node.js has no API for this question, so everything unknown counts as customized.
-import { detectObservers, importHTTP } from "./agents.js";
+import { detectObservers } from "./agents.js";
 import { importBuiltin } from "./disk.js";
 import { idleTime } from "./timeouts.js";
 
@@ -83,7 +83,7 @@ export class FetchSetup {
 
 /** Returns one function for each way to observe requests, which reports whether the program uses that way now. */
 async function findObservers(): Promise<(() => boolean)[]> {
-  const [{ channel }, ...modules] = await Promise.all([importBuiltin("node:diagnostics_channel"), importHTTP("node:http"), importHTTP("node:https")]);
+  const [{ channel }, ...modules] = await Promise.all(["node:diagnostics_channel", "node:http", "node:https"].map(importBuiltin));
   const channels: { hasSubscribers: boolean }[] = channelNames.map((name) => channel(`undici:${name}`));
   return [() => channels.some((each) => each.hasSubscribers), ...(await Promise.all(modules.map(detectObservers)))];
 }

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 export type { CallOptions } from "./abort.js";
+export type { Instance } from "./catalog.js";
 export { Client } from "./client.js";
 export type { DeleteOptions, Options } from "./client.js";
 export type { Leadership, LeadOptions } from "./election.js";
@@ -15,7 +16,7 @@ export { Registration } from "./registration.js";
 export type { RegisterOptions } from "./registration.js";
 export type { Requester } from "./requester.js";
 export { Service } from "./service.js";
-export type { DiscoverOptions, Instance } from "./service.js";
+export type { DiscoverOptions } from "./service.js";
 export { Lock, Session } from "./session.js";
 export type { Leader, SessionOptions, SessionState } from "./session.js";
 export { check, del, put, putPersistent } from "./steps.js";

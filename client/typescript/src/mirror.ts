@@ -5,7 +5,6 @@ import { Closable } from "./closable.js";
 import type { Snapshot } from "./copy_format.js";
 import { Denied, DoozerError, OldCopy, Rejected, TooLate, Unavailable } from "./errors.js";
 import type { File } from "./files.js";
-import type { InstanceFile } from "./instance_fields.js";
 import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
 import type { Requester, WholeClient } from "./requester.js";
@@ -13,6 +12,7 @@ import type { Progress } from "./resumer.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
 import type { Selection } from "./selection.js";
 import { checkGlob, checkOptionNames, checkTimeout, newPathCheck } from "./slips.js";
+import { type Changed, comparePaths, isSame, State } from "./state.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
@@ -21,6 +21,8 @@ import { changesOf, Watch, type InstanceChange } from "./watch.js";
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 const leastWait = 250; // milliseconds that a mirror with a copy waits during a known outage, since that may just have ended
 const noteFailure = Symbol("noteFailure"); // a name could collide with that of a subclass
+const noteDifferences = Symbol("noteDifferences");
+const observer = Symbol("observer");
 
 /** The options of a mirror. */
 export interface MirrorOptions<T = unknown> extends CallOptions {
@@ -57,67 +59,33 @@ export interface CheckedView<T> extends View {
   readonly value: T;
 }
 
-type Changed = Map<string, File | undefined>; // undefined: the file is deleted
 type Changes = AsyncIterable<InstanceChange>;
 
-/** The files at a revision. They never change, and share most of their memory with the next state, which takes O(sqrt(n)) steps. */
-class State {
-  private constructor(
-    private readonly base: ReadonlyMap<string, File>,
-    private readonly later: Changed, // the changes since the base
-    readonly rev: number,
-    readonly cluster: string, // known only to a mirror with a saved copy
-  ) {}
+/** Gets each change of the files that the mirror of a discovery shows. A missing file is undefined. */
+interface Observer {
+  noteChange(path: string, old: File | undefined, now: File | undefined): void;
+}
 
-  static of(files: Iterable<File>, rev: number, cluster: string): State {
-    return new State(new Map(Array.from(files, (file) => [file.path, file])), new Map(), rev, cluster);
-  }
+/** Returns the view of a state, which collects its files when they are first read, or why it does not pass a check. */
+function viewOf<T>(state: State, check: MirrorOptions<T>["check"]): CheckedView<T> | Rejected {
+  let files: Map<string, File> | undefined;
+  const view: View = {
+    get files() {
+      return (files ??= state.toMap());
+    },
+    rev: state.rev,
+  };
+  if (!check) return view as CheckedView<T>;
 
-  get(path: string): File | undefined {
-    return this.later.has(path) ? this.later.get(path) : this.base.get(path);
-  }
-
-  /** Returns an equal state that has the objects of an older one for the unchanged files. Programs may compare files by identity. */
-  sharing(old: State): State {
-    const files = this.toMap();
-    for (const [path, file] of old.toMap()) if (isSame(file, files.get(path))) files.set(path, file);
-    return new State(files, new Map(), this.rev, this.cluster);
-  }
-
-  /** Returns the state after a transaction. */
-  after(changed: Changed, rev: number): State {
-    const next = new State(this.base, new Map([...this.later, ...changed]), rev, this.cluster);
-    return next.later.size ** 2 > this.base.size ? new State(next.toMap(), new Map(), rev, this.cluster) : next;
-  }
-
-  toMap(): Map<string, File> {
-    const files = new Map(this.base);
-    for (const [path, file] of this.later) setIn(files, path, file);
-    return files;
-  }
-
-  /** Returns a view, which collects its files when they are first read, or why it does not pass a check. */
-  toView<T>(check: MirrorOptions<T>["check"]): CheckedView<T> | Rejected {
-    let sorted: Map<string, File> | undefined;
-    const sort = () => new Map([...this.toMap()].sort(([a], [b]) => comparePaths(a, b)));
-    const view: View = {
-      get files() {
-        return (sorted ??= sort());
-      },
-      rev: this.rev,
-    };
-    if (!check) return view as CheckedView<T>;
-
-    try {
-      const value = check(view);
-      if (value === false) throw new Error("the check has returned false");
-      if (value === true) return Object.defineProperty(view, "value", { get: refuseVerdict }) as CheckedView<T>;
-      if (!(value instanceof Promise)) return Object.assign(view, { value });
-      value.catch(() => undefined); // an unhandled rejection would end the program
-      throw new TypeError("the check must not be async");
-    } catch (why) {
-      return new Rejected(this.rev, why);
-    }
+  try {
+    const value = check(view);
+    if (value === false) throw new Error("the check has returned false");
+    if (value === true) return Object.defineProperty(view, "value", { get: refuseVerdict }) as CheckedView<T>;
+    if (!(value instanceof Promise)) return Object.assign(view, { value });
+    value.catch(() => undefined); // an unhandled rejection would end the program
+    throw new TypeError("the check must not be async");
+  } catch (why) {
+    return new Rejected(state.rev, why);
   }
 }
 
@@ -126,15 +94,10 @@ function refuseVerdict(): never {
   throw new TypeError("a check that returns true or false only accepts or rejects the files, so it gives no value: return an object, as in { enabled }");
 }
 
-function setIn(files: Map<string, File>, path: string, file: File | undefined): void {
-  if (file) files.set(path, file);
-  else files.delete(path);
-}
-
 /** A loop over the changes of a mirror. */
 class Loop {
   /** The files that have changed since, as the loop knows them. */
-  known = new Map<string, File | undefined>();
+  readonly known = new Map<string, File | undefined>();
   isOver = false;
   wake = (): void => undefined;
 
@@ -146,9 +109,14 @@ class Loop {
   /** Returns the differences, after which the loop knows these files. */
   take(files: State): Difference[] {
     const { known } = this;
-    this.known = new Map();
-    const found = [...known].map(([path, old]) => ({ path, old, now: files.get(path) }));
-    return found.filter(({ old, now }) => !isSame(old, now)).sort((a, b) => comparePaths(a.path, b.path));
+    if (known.size === 0) return [];
+    const found: Difference[] = [];
+    for (const [path, old] of known) {
+      const now = files.get(path);
+      if (!isSame(old, now)) found.push({ path, old, now });
+    }
+    known.clear();
+    return found.length > 1 ? found.sort((a, b) => comparePaths(a.path, b.path)) : found;
   }
 }
 
@@ -179,6 +147,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   private outage: Error | undefined; // why there is no watch
   private progress: Progress = {};
   private readonly selected: Selection;
+  private readonly [observer]: Observer | undefined;
   private readonly checkInside: (path: string) => void;
   private readonly forget: () => void; // removes the mirror from what its client closes
 
@@ -187,10 +156,11 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     readonly glob: string,
     private readonly copy: SavedCopy | undefined,
     private readonly parse: MirrorOptions<T>["check"],
-    instances = false,
+    discovery?: Observer,
   ) {
     super();
-    this.selected = { glob, instances };
+    this.selected = { glob, instances: discovery !== undefined };
+    this[observer] = discovery;
     this.checkInside = newPathCheck(glob);
     this.forget = client.nodes.closers.add(() => {
       this.close();
@@ -198,8 +168,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     });
   }
 
-  /** Returns a mirror that has all files and a watch, or else the files of its saved copy. A discovery sets `instances`. */
-  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}, signal?: AbortSignal, instances = false): Promise<Mirror<T, C>> {
+  /** Returns a mirror that has all files and a watch, or else the files of its saved copy. A discovery passes its observer. */
+  static async begin<T = unknown, C extends Requester = any>(client: C, glob: string, options: MirrorOptions<T> = {}, signal?: AbortSignal, discovery?: Observer): Promise<Mirror<T, C>> {
     checkOptions(options, 'save: "config.json"');
     const { save, wait = 3000, check } = options;
     if (check !== undefined && typeof check !== "function") throw new TypeError("check is a function that takes a view");
@@ -209,9 +179,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     checkOptionNames("mirror", options, ["save", "wait", "check", "signal"]);
 
     const { addresses, user } = client.nodes;
-    const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user, instances });
+    const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user, instances: discovery !== undefined });
     signal?.throwIfAborted();
-    const mirror = new Mirror(client, glob, copy, check, instances);
+    const mirror = new Mirror(client, glob, copy, check, discovery);
     await stoppingAt(signal, () => mirror.close(), mirror.start(wait));
     return mirror;
   }
@@ -269,8 +239,9 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   /** Shows a saved copy, or throws. It may be from a program with another check. */
   private showSaved({ files, rev, time, cluster }: Snapshot): void {
     const state = State.of(files, rev, cluster);
-    const view = state.toView(this.parse);
+    const view = viewOf(state, this.parse);
     if (view instanceof Rejected) throw view;
+    this[noteDifferences](state);
     this.latest = this.latest.sharing(state);
     [this.shown, this.shownView, this.confirmed, this.isFromDisk] = [state, view, time, true];
     if (!this.rejection) this.outage = new Unavailable("no node has answered in time");
@@ -297,8 +268,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     this.mustRead ||= !(why instanceof Unavailable);
     if (why instanceof TooLate && why.reason === "RIGHTS_CHANGED") {
       this.hasOtherRights = true;
-      // The copy may have files that are hidden now. With a check no new copy may follow, so connect decides.
-      if (!this.parse) await this.copy?.delete(this.shown.cluster);
+      // The copy may have files that are hidden now. With a check no new copy may follow, so connect decides, as it does for a discovery.
+      if (!this.parse && !this[observer]) await this.copy?.delete(this.shown.cluster);
     }
     if (!isRefusal(why)) return;
 
@@ -365,21 +336,29 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     if (this.end) return;
     [this.latest, this.mustRead, this.hasOtherRights] = [state, false, false];
     [this.forbidden, this.refusedBy] = [undefined, undefined];
-    const view = state.toView(this.parse);
+    const view = viewOf(state, this.parse);
     if (view instanceof Rejected) {
       if (this.first && !this.rejection) console.warn(`doozer: the mirror of ${this.glob} keeps its files: ${view.detail}`);
       this.rejection = view;
     } else {
-      for (const path of paths ?? [...this.shown.toMap().keys(), ...state.toMap().keys()]) {
-        const old = this.shown.get(path);
-        if (isSame(old, state.get(path))) continue;
-        for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
-      }
+      this[noteDifferences](state, paths);
       [this.shown, this.shownView, this.confirmed] = [state, view, time];
       [this.rejection, this.isFromDisk] = [undefined, false];
       void this.save(true);
     }
     this.wake();
+  }
+
+  /** Tells the loops and the observer how a state differs from the shown one. `paths` may differ, by default all files. */
+  private [noteDifferences](state: State, paths?: Iterable<string>): void {
+    if (this.loops.size === 0 && !this[observer]) return;
+    for (const path of paths ?? new Set([...this.shown.toMap().keys(), ...state.toMap().keys()])) {
+      const old = this.shown.get(path);
+      const now = state.get(path);
+      if (isSame(old, now)) continue;
+      for (const { known } of this.loops) if (!known.has(path)) known.set(path, old);
+      this[observer]?.noteChange(path, old, now);
+    }
   }
 
   /** Notes that the files are current. */
@@ -486,7 +465,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   }
 
   private async *differences(since: View, loop: Loop): AsyncGenerator<Difference[], void, undefined> {
-    for (const path of new Set([...since.files.keys(), ...this.shown.toMap().keys()])) loop.known.set(path, since.files.get(path));
+    const paths = since === this.shownView ? [] : new Set([...since.files.keys(), ...this.shown.toMap().keys()]);
+    for (const path of paths) loop.known.set(path, since.files.get(path));
     this.loops.add(loop);
     try {
       while (!loop.isOver) {
@@ -533,18 +513,3 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
 
 /** Reports whether a cluster has refused the login, or a rule forbids the files. */
 const isRefusal = (why: Error): why is Denied => why instanceof Denied && why.reason === "PERMISSION_DENIED";
-
-/** Compares paths in the order of a walk: the files of a directory come before names that only begin like it. */
-function comparePaths(a: string, b: string): number {
-  let i = 0;
-  while (i < a.length && i < b.length && a.charCodeAt(i) === b.charCodeAt(i)) i++;
-
-  const rank = (path: string) => (i === path.length ? -1 : path[i] === "/" ? 0 : path.charCodeAt(i));
-  return rank(a) - rank(b);
-}
-
-function isSame(a: InstanceFile | undefined, b: InstanceFile | undefined): boolean {
-  if (!a || !b || a.rev !== b.rev) return a === b;
-  if (!a.instance !== !b.instance) return false; // A node's fields replace a raw value from a saved copy.
-  return a === b || (a.value.length === b.value.length && a.value.every((byte, i) => byte === b.value[i])); // clusters may give the same revisions
-}

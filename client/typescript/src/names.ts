@@ -51,7 +51,7 @@ class Lookup {
   private async run(host: string): Promise<void> {
     let dns: Dns | undefined;
     try {
-      const system: Dns = (await importBuiltin("node:dns")).default;
+      const system: Dns = await importBuiltin("node:dns");
       dns = system;
       this.addresses = await new Promise((resolve, reject) => {
         system.lookup(host, { all: true, hints: system.ADDRCONFIG }, (why, found) => (why ? reject(why) : resolve(found)));

@@ -1,6 +1,6 @@
 // Chooses whether a request uses `fetch` or the client's own connections. In Node.js the client prefers its own connections: `fetch` cannot
 // reserve one for renewals, has one set of CAs for the whole process, and makes its own DNS lookups.
-import { Agents, detectObservers, type Https, importHTTP } from "./agents.js";
+import { Agents, detectObservers, type Https } from "./agents.js";
 import type { Incoming } from "./answer.js";
 import type { Wait } from "./connection.js";
 import { decodeAnswer } from "./decoding.js";
@@ -171,7 +171,7 @@ function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () =>
   let dialer: Dialer | undefined;
   const load = async (): Promise<void> => {
     const needed = [isSecure ? "node:tls" : "node:net", "node:buffer", "node:timers"];
-    const [https, tls, { Buffer }, { setImmediate }] = await Promise.all([importHTTP(isSecure ? "node:https" : "node:http"), ...needed.map(importBuiltin)]);
+    const [https, tls, { Buffer }, { setImmediate }] = await Promise.all([importBuiltin(isSecure ? "node:https" : "node:http"), ...needed.map(importBuiltin)]);
     modules = { tls, https, Buffer, setImmediate, isObserved: await detectObservers(https) };
   };
   const send: Transport = (address, target, init, wait, names) => {

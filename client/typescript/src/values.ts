@@ -7,16 +7,17 @@ interface Buffers {
 }
 
 const buffers = (globalThis as { Buffer?: Buffers }).Buffer;
+let encoder: TextEncoder | undefined;
 let utf8: TextDecoder | undefined; // keeps no state between texts. Some test environments add the class after their imports
 
 function checkText(value: string): string {
-  if (/\p{Surrogate}/u.test(value)) throw new TypeError("the value is not text: it has a half of a surrogate pair");
+  if (!value.isWellFormed()) throw new TypeError("the value is not text: it has a half of a surrogate pair");
   return value;
 }
 
 /** Returns the bytes of a value. Anything else than text and bytes is a mistake of the caller, such as a variable that is not set. */
 export function encode(value: Value): Uint8Array {
-  if (typeof value === "string") return new TextEncoder().encode(checkText(value));
+  if (typeof value === "string") return (encoder ??= new TextEncoder()).encode(checkText(value));
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   throw new TypeError(`a value is a string or a Uint8Array, not ${value === null ? "null" : typeof value}`);
 }

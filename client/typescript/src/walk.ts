@@ -15,9 +15,9 @@ interface Listed {
   instance?: InstanceFields;
 }
 
-/** Returns a `File`, whose `text` is decoded from the value. */
-export function newFile(path: string, value: Uint8Array, rev: number, instance?: InstanceFields): InstanceFile {
-  const file: InstanceFile = { path, value, text: decode(value), rev };
+/** Returns a `File`, whose `text` is decoded from the value. `sent` is the value as text, if a node has sent it so. */
+export function newFile(path: string, value: Uint8Array, rev: number, instance?: InstanceFields, sent?: string): InstanceFile {
+  const file: InstanceFile = { path, value, text: sent === undefined || sent.startsWith("\ufeff") ? decode(value) : sent, rev };
   if (instance) file.instance = instance;
   return file;
 }
@@ -29,7 +29,7 @@ export async function readFiles(client: Requester, selection: Selection, more: P
     const answer = await ask(client, "GET", "/v1/walk", { ...queryOf(selection), after, rev, values: 1 }, more);
     const part = (await answer.json()) as { rev: number; next?: string; files: Listed[] };
     [after, rev] = [part.next, part.rev];
-    for (const file of part.files) files.push(newFile(file.path, valueIn(file) ?? new Uint8Array(), file.rev, file.instance));
+    for (const file of part.files) files.push(newFile(file.path, valueIn(file) ?? new Uint8Array(), file.rev, file.instance, file.base64 === undefined ? file.value : undefined));
     if (after === undefined) return { files, rev };
   }
 }

@@ -47,7 +47,8 @@ export class Attempt {
     this.queue = undefined;
     this.progressAt = performance.now();
     exchange.onProgress = (isConnecting) => {
-      [this.progressAt, this.isAnswered] = [performance.now(), !isConnecting];
+      this.progressAt = performance.now();
+      this.isAnswered = !isConnecting;
       // A dropped attempt must not be sent after its handshake. The dialer may keep the handshake for the next request.
       if (isConnecting && this.isDropped) exchange.close();
     };

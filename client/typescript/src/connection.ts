@@ -125,6 +125,11 @@ export class Connection {
       }
       this.transfer = new Transfer(message, wait, this.socket, resolve, reject);
       wait.onEnd = () => this.close(wait.reason);
+      if (message.isLast && this.idleLimit > 0) {
+        // A stream has its beats, and so needs neither the timer nor the probes of an idle connection.
+        this.socket.setTimeout(0);
+        this.socket.setKeepAlive(false, 0);
+      }
       this.socket.ref();
       for (const piece of message.pieces) this.socket.write(piece);
     });

@@ -16,7 +16,7 @@ import { type Changed, comparePaths, isSame, State } from "./state.js";
 import { after, sleep, within } from "./time.js";
 import { checkOptions, checkRev } from "./values.js";
 import { newFile, readFiles } from "./walk.js";
-import { changesOf, Watch, type InstanceChange } from "./watch.js";
+import { Watch } from "./watch.js";
 
 const pause = 100; // milliseconds between two attempts to read the files for the first time
 const leastWait = 250; // milliseconds that a mirror with a copy waits during a known outage, since that may just have ended
@@ -59,7 +59,11 @@ export interface CheckedView<T> extends View {
   readonly value: T;
 }
 
-type Changes = AsyncIterable<InstanceChange>;
+/** A watch, and the controller that ends it. */
+interface Changes {
+  watch: Watch;
+  end: AbortController;
+}
 
 /** Gets each change of the files that the mirror of a discovery shows. A missing file is undefined. */
 interface Observer {
@@ -298,7 +302,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
       const watch = await Watch.begin(this.client, this.selected, { rev: seen + 1, hasRead: read !== undefined, inBackground }, progress, end.signal);
       if (read) this.offer(read.sharing(this.shown), asked);
       [this.outage, this.progress] = [undefined, progress];
-      return changesOf(Promise.resolve(watch), end);
+      return { watch, end };
     } catch (why) {
       stop();
       // Without a watch these files are still the newest ones, and they need not be read again.
@@ -320,30 +324,39 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   }
 
   /** Applies transactions when they are complete. */
-  private async follow(changes: Changes): Promise<void> {
-    let changed: Changed = new Map();
-    for await (const { path, value, rev, instance } of changes) {
-      changed.set(path, value && newFile(path, value, rev, instance));
-      if (this.progress.hasMore) continue;
-      const paths = this.shown === this.latest ? changed.keys() : undefined;
-      this.offer(this.latest.after(changed, rev), this.progress.isLive ? Date.now() : this.confirmed, paths);
-      changed = new Map();
+  private async follow({ watch, end }: Changes): Promise<void> {
+    const changed: Changed = new Map();
+    try {
+      for (let change = await watch.next(); change; change = await watch.next()) {
+        const { path, value, rev, instance } = change;
+        changed.set(path, value && newFile(path, value, rev, instance));
+        if (this.progress.hasMore) continue;
+        const paths = this.shown === this.latest ? changed.keys() : undefined;
+        this.offer(this.latest.after(changed, rev), this.progress.isLive ? Date.now() : this.confirmed, paths);
+        changed.clear();
+      }
+    } finally {
+      end.abort();
     }
   }
 
   /** Takes a state that was current at `time`, and shows it if it passes the check. `paths` may differ, by default all files. */
   private offer(state: State, time: number, paths?: Iterable<string>): void {
     if (this.end) return;
-    [this.latest, this.mustRead, this.hasOtherRights] = [state, false, false];
-    [this.forbidden, this.refusedBy] = [undefined, undefined];
+    this.latest = state;
+    this.mustRead = this.hasOtherRights = false;
+    this.forbidden = this.refusedBy = undefined;
     const view = viewOf(state, this.parse);
     if (view instanceof Rejected) {
       if (this.first && !this.rejection) console.warn(`doozer: the mirror of ${this.glob} keeps its files: ${view.detail}`);
       this.rejection = view;
     } else {
       this[noteDifferences](state, paths);
-      [this.shown, this.shownView, this.confirmed] = [state, view, time];
-      [this.rejection, this.isFromDisk] = [undefined, false];
+      this.shown = state;
+      this.shownView = view;
+      this.confirmed = time;
+      this.rejection = undefined;
+      this.isFromDisk = false;
       void this.save(true);
     }
     this.wake();

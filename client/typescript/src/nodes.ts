@@ -39,6 +39,7 @@ export interface Request {
   timeout: number; // in milliseconds, for all attempts together
   repeatable: boolean;
   stream?: boolean; // return the answer when its headers are there; the signal also ends it
+  followsRead?: boolean; // the stream may take the connection of a call that has just ended: see `Sending.takesIdle`
   inBackground?: boolean; // no caller waits for it, so the pauses between its attempts are longer
   node?: number | undefined; // the only one that gets the request: once, and with all the time
   attempt?: Attempt; // shows the progress at that node
@@ -550,6 +551,7 @@ export class Nodes {
       isRenewal: isRenewal(r), isEarly: r.isEarly, beginsSession: r.method === "POST" && r.path === "/v1/sessions",
       patience: laneFor(r, pool) === pool.requests ? () => Math.min(slowFactor * this.choice.lateness.slowest, r.timeout / 4) : undefined,
       isAmongCalls: pool.requests.hasSeveral,
+      takesIdle: r.followsRead && this.sessions === 0 && performance.now() - pool.requests.servedAt < leastLate,
     };
     const sent = performance.now();
     const answer = await exchange.fetch(url, target, init, this.carrier);

@@ -27,6 +27,11 @@ export interface Sending {
   handshakeTime?: number | undefined;
   /** True for a stream of events, which never frees its connection. So it opens a new one, and leaves the idle ones to short calls. */
   isStream?: boolean | undefined;
+  /**
+   * True if a stream takes an idle connection nevertheless, so that a program that only mirrors or discovers needs one handshake. This holds
+   * for a client's first shared stream, directly after a call. A client with a session keeps the connection for its renewals.
+   */
+  takesIdle?: boolean | undefined;
   /** True for a long poll, whose answer may take seconds. */
   isPoll?: boolean | undefined;
   /** True if the request begins a session, so that renewals will soon need a connection. */
@@ -125,7 +130,7 @@ export class Origin {
     if (init.afresh) this.closeIdle((idle) => hasServedSince(idle, message.method, init.lateSince));
     if (init.isPoll) this.reserveForNewSession();
     if (init.beginsSession) this.expectsRenewal = true;
-    const connection = init.isStream ? undefined : (this.idle.pop() ?? (this.sharesIdle && takeSpare(this.address, this)));
+    const connection = init.isStream && !init.takesIdle ? undefined : (this.idle.pop() ?? (this.sharesIdle && takeSpare(this.address, this)));
     if (connection) return connection.send(message, wait);
     if (init.isStream || init.afresh || this.handshakes + this.waiting.size === 0) return this.dialAndSend(message, init, wait);
     return this.sendInTurn(message, init, wait);

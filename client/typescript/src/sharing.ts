@@ -268,7 +268,7 @@ class SharedStream implements Source {
       const content = { query, headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => entryOf(spec)) }) };
       const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
       try {
-        return await nodes.open({ ...request, ...content }, Infinity);
+        return await nodes.open({ ...request, ...content, followsRead: !this.sharing.hasWorked }, Infinity);
       } catch (why) {
         const refused = refusedBy(why, this.listed);
         if (refused.length === 0) throw why;

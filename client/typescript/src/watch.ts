@@ -198,9 +198,12 @@ export class Watch {
 
   /** Counts a change as received by the program. */
   private take(told: Told): InstanceChange {
-    [this.progress.hasMore, this.progress.seen, this.takenAt] = [told.more === true, told.rev, performance.now()];
-    this.client.seenChanges.note(told.rev, told);
-    const [{ path, rev, instance }, value] = [told, valueIn(told)];
+    const { path, rev, instance } = told;
+    this.progress.hasMore = told.more === true;
+    this.progress.seen = rev;
+    this.takenAt = performance.now();
+    this.client.seenChanges.note(rev, told);
+    const value = valueIn(told);
     if (value === undefined) return { path, rev };
     return instance ? { path, rev, value, instance } : { path, rev, value };
   }

@@ -186,7 +186,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     const copy = save === undefined ? undefined : await SavedCopy.find(save, { addresses, glob, user, instances: discovery !== undefined });
     signal?.throwIfAborted();
     const mirror = new Mirror(client, glob, copy, check, discovery);
-    await stoppingAt(signal, () => mirror.close(), mirror.start(wait));
+    await stoppingAt(signal, () => mirror.close(), client.sharing.gatherDuring(() => mirror.start(wait)));
     return mirror;
   }
 
@@ -501,6 +501,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   async wait(rev: number, timeout = this.client.timeout): Promise<CheckedView<T>> {
     checkRev(rev); // such as the promise of a write
     checkTimeout("mirror.wait", timeout);
+    if (this.latest.rev < rev) this.client.sharing.endGathering();
     const loop = new Loop();
     this.loops.add(loop);
     const timer = after(timeout, () => {

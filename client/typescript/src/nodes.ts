@@ -93,6 +93,9 @@ export class Nodes {
   /** For how long the cluster has not answered. Streams do not count, since a node without quorum also accepts them. */
   readonly silence = new Silence();
 
+  /** Whether new connections need a TLS handshake. */
+  readonly isSecure: boolean;
+
   /** When a request last had a result, by performance.now(). */
   servedAt = -Infinity;
 
@@ -127,15 +130,15 @@ export class Nodes {
       this.#secret = secretIn(secret);
     }
     const isHealthy = (node: number) => this.isHealthy(node);
-    const isSecure = this.urls.some((url) => url.startsWith("https:"));
-    if (transport || (isSecure && this.ownsConnections)) {
+    this.isSecure = this.urls.some((url) => url.startsWith("https:"));
+    if (transport || (this.isSecure && this.ownsConnections)) {
       // Handshakes are costly, so only the nearest node gets one.
       const confirm = (node: number) => this.confirm(node);
       this.trips = 1; // of a probe
       const confirmFirst = transport ? undefined : (node: number, signal: AbortSignal) => answersReady(this.urls[node]!, signal, this.carrier);
       this.choice = new Choice(this.urls.length, (node, signal) => accepts(this.urls[node]!, signal, this.names), near, isHealthy, confirm, confirmFirst);
     } else {
-      this.trips = isSecure ? 3 : 2; // TCP, TLS, and the request
+      this.trips = this.isSecure ? 3 : 2; // TCP, TLS, and the request
       this.choice = new Choice(this.urls.length, (node, signal) => isReady(this.urls[node]!, signal, this.names, this.carrier), this.trips * near, isHealthy);
     }
     this.crowd = this.choice.crowd;
@@ -263,6 +266,16 @@ export class Nodes {
       if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
       await stream.begin(silence);
       return stream;
+    });
+  }
+
+  /** Throws the error that `open` would throw for a watch, but opens no stream, and so needs no connection of its own. */
+  checkWatch(r: Request): Promise<void> {
+    return this.send({ ...r, headers: { ...r.headers, "Doozer-Check": "1" } }, async (answer, exchange) => {
+      // If a proxy removes the header, the node opens the stream.
+      if (answer.status === 204) await exchange.readAll(answer);
+      else if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
+      exchange.close();
     });
   }
 

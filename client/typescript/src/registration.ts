@@ -88,7 +88,7 @@ export class Registration<C extends Requester = WholeClient> extends Closable {
   static async begin<C extends Requester>(client: C, path: string, value: Uint8Array, health?: HealthCheck, background = false, signal?: AbortSignal): Promise<Registration<C>> {
     const registration = new Registration(client, path, value, health);
     try {
-      if (!background) await stoppingAt(signal, () => registration.closed.abort(), registration.#reportFirst());
+      if (!background) await stoppingAt(signal, () => registration.closed.abort(), client.sharing.gatherDuring(() => registration.#reportFirst()));
     } catch (why) {
       await registration.close();
       throw why;

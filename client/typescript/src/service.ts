@@ -72,7 +72,8 @@ export class Service extends Closable {
 
   /**
    * Returns one of the active instances at random, in proportion to their weights, or throws `NoInstance`. Call it for each request: its
-   * cost is logarithmic in the number of instances. To retry a request at another server, pass the instances that have failed.
+   * cost is logarithmic in the number of instances, except for the first call after a change. To retry a request at another server, pass the
+   * instances that have failed.
    */
   pick(...except: Instance[]): Instance {
     if (except.some((instance) => typeof instance?.name !== "string")) throw new TypeError("pick takes the instances to leave out, as in pick(...failed)");

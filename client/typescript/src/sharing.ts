@@ -9,6 +9,9 @@
 // - Any other watch begins in the shared stream, and its caller waits for its first event there. If none comes, a stream of its own gets
 //   the watch's error. A mirror does not wait while the shared stream works: it has just read its files, and mirrors that are opened in a
 //   row would each cost a reopening.
+// - With TLS, a new shared stream gathers: it opens only when the program has stopped opening mirrors and registrations, so that a start
+//   costs no reopening. Its first mirror asks on an open connection whether a node would accept the watch. A caller that needs an event
+//   ends the gathering.
 // - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
 //   and its own failover, until it has caught up. That one path handles slow readers, short histories, full or old nodes, and
 //   proxies.
@@ -28,7 +31,7 @@ import { watchesPath } from "./nodes.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
 import { sleep } from "./time.js";
-import { batchTime, placeTime, unsharedTime } from "./timeouts.js";
+import { batchTime, gatherTime, placeTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
 const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.
@@ -102,6 +105,8 @@ export class Sharing {
   readonly budget = new Budget();
 
   private refusedAt = -Infinity;
+  private opening = 0; // the mirrors and registrations that are opening
+  private openedAt = -Infinity; // when the latest of them has opened
   /** The streams refer back to the client. With "#", `JSON.stringify` of a client does not run into that cycle. */
   #streams: SharedStream[] = [];
   #alone: { signal: AbortSignal; begun: number }[] = []; // the latest watches that have begun with a stream of their own
@@ -116,9 +121,41 @@ export class Sharing {
     return this.misses < maxMisses && performance.now() - this.refusedAt >= unsharedTime;
   }
 
-  /** Whether a shared stream delivers events, or is only being reopened to add watches. */
+  /** Whether a shared stream delivers events, or only waits to include further watches. */
   get isFlowing(): boolean {
     return this.#streams.some((stream) => stream.isFlowing);
+  }
+
+  /** Whether a new shared stream waits for further watches. */
+  get isGathering(): boolean {
+    return this.#streams.some((stream) => stream.isGathering);
+  }
+
+  /** For how many further milliseconds a new shared stream should gather, before it asks again. */
+  get timeToGather(): number {
+    if (!this.#client.nodes.isSecure) return 0;
+    return this.opening > 0 ? gatherTime.pause : this.openedAt + gatherTime.pause - performance.now();
+  }
+
+  /** Runs `open`, which opens a mirror or a registration. A new shared stream gathers meanwhile, and briefly afterwards. */
+  async gatherDuring(open: () => Promise<void>): Promise<void> {
+    this.opening++;
+    try {
+      await open();
+    } finally {
+      this.opening--;
+      this.openedAt = performance.now();
+    }
+  }
+
+  /** Notes that a node would accept a watch of the stream that gathers. Further mirrors then need no check. */
+  noteCheck(): void {
+    for (const stream of this.#streams) stream.isAccepted ||= stream.isGathering;
+  }
+
+  /** Lets a stream that gathers open now, because a caller waits for its events. */
+  endGathering(): void {
+    for (const stream of this.#streams) stream.endGathering();
   }
 
   /** Notes that a node is too full for a shared stream, or that a proxy forbids it. */
@@ -165,6 +202,8 @@ class SharedStream implements Source {
       this.isProven = true;
     },
   };
+  /** True once a node has opened the stream, or has accepted the check of one of its watches. */
+  isAccepted = false;
 
   private readonly end = new AbortController();
   private readonly resumer: Resumer;
@@ -177,7 +216,7 @@ class SharedStream implements Source {
    * sends one too.
    */
   private isProven = false;
-  private hasOpened = false;
+  private gathering: AbortController | undefined; // is set while the stream waits for further watches before it first opens
   private mature: Stream | undefined; // the latest stream that has been open for `batchTime`, and so may be reopened
 
   constructor(
@@ -196,7 +235,26 @@ class SharedStream implements Source {
   }
 
   get isFlowing(): boolean {
-    return this.hasOpened && !this.signal.aborted && !this.progress.problem;
+    return this.isAccepted && !this.signal.aborted && !this.progress.problem;
+  }
+
+  get isGathering(): boolean {
+    return this.gathering !== undefined && !this.signal.aborted;
+  }
+
+  endGathering(): void {
+    this.gathering?.abort();
+    this.gathering = undefined;
+  }
+
+  private async gather(): Promise<void> {
+    const end = performance.now() + gatherTime.most;
+    this.gathering = new AbortController();
+    while (this.isGathering) {
+      const left = Math.min(this.sharing.timeToGather, end - performance.now());
+      if (left > 0) await sleep(left, this.signal, this.gathering?.signal);
+      else this.gathering = undefined;
+    }
   }
 
   add(subscription: Subscription, signal: AbortSignal): void {
@@ -250,7 +308,7 @@ class SharedStream implements Source {
   async open(): Promise<Stream> {
     if (this.progress.problem && !this.sharing.hasWorked) await this.checkRoute();
     const stream = await this.request();
-    [this.sharing.hasWorked, this.hasOpened] = [true, true];
+    [this.sharing.hasWorked, this.isAccepted] = [true, true];
     void sleep(batchTime, this.signal).then(() => {
       this.mature = stream;
       this.reopenIfDue();
@@ -288,6 +346,7 @@ class SharedStream implements Source {
   }
 
   private async run(): Promise<void> {
+    if (this.sharing.timeToGather > 0) await this.gather();
     try {
       for (let event = await this.resumer.next(); event; event = this.resumer.takePosition() ?? (await this.resumer.next())) {
         const subscription = this.listed[Number(event.get("watch"))];

@@ -192,6 +192,11 @@ export const quickMargin = 250;
 export const stuckTime = 2500;
 /** The least milliseconds for which a shared stream stays open before it reopens to add new watches. */
 export const batchTime = 200;
+/**
+ * With TLS, a new shared stream opens `pause` milliseconds after a mirror or a registration has opened, so that the next ones need no
+ * further handshake. While another one is opening, the stream waits longer, up to `most` milliseconds.
+ */
+export const gatherTime = { pause: 20, most: 1000 } as const;
 /** Milliseconds after which a watch that has begun with a stream of its own joins the shared one. */
 export const aloneTime = 1000;
 /** Milliseconds for which a new watch with a stream of its own counts against `maxAlone` in sharing.ts, unless it ends sooner. */

@@ -1,6 +1,7 @@
 import type { Event, Stream } from "./exchange.js";
 import { Inbox } from "./inbox.js";
 import type { InstanceFields } from "./instance_fields.js";
+import type { Request } from "./nodes.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
@@ -92,11 +93,17 @@ export class Watch {
   }
 
   /** Adds the watch to the shared stream. Returns false if that has ended the watch, or has not carried it in time. */
-  private async beginShared({ rev, last, hasRead, inBackground }: Start): Promise<boolean> {
-    const { client, signal } = this;
+  private async beginShared(start: Start): Promise<boolean> {
+    const [{ client, signal }, { rev, last, hasRead, inBackground }] = [this, start];
     const position = last ?? (rev === undefined || rev === 0 ? undefined : String(rev - 1));
     const mayReturnAtOnce = hasRead && (inBackground || client.sharing.isFlowing);
     const inbox = this.join(position);
+    if (hasRead && !mayReturnAtOnce && client.sharing.isGathering) {
+      await client.nodes.checkWatch(this.requestFor(start, signal));
+      client.sharing.noteCheck();
+      return true;
+    }
+    if (!mayReturnAtOnce) client.sharing.endGathering();
     if (inbox && !mayReturnAtOnce) await within(inbox.settled, Math.min(client.timeout / 2, longestBeat));
     signal.throwIfAborted();
     if (mayReturnAtOnce || inbox?.wasCarried) return true;
@@ -106,13 +113,17 @@ export class Watch {
   }
 
   /** Opens a stream for this watch alone. `spent` is the part of the client's timeout that has already passed. */
-  private request({ rev, last, inBackground = false }: Start, signal: AbortSignal, spent = 0): Promise<Stream> {
+  private request(start: Start, signal: AbortSignal, spent = 0): Promise<Stream> {
+    return this.client.nodes.open(this.requestFor(start, signal, spent), Infinity);
+  }
+
+  private requestFor({ rev, last, inBackground = false }: Start, signal: AbortSignal, spent = 0): Request {
     const { client, selection, progress } = this;
     const headers: Record<string, string> = { "Doozer-Seen": String(progress.seen ?? 0), "Doozer-Until": untilRightsChange };
     if (last !== undefined) headers["Last-Event-ID"] = last;
     const query = { ...queryOf(selection), rev: last === undefined ? rev : undefined };
     const timeout = last === undefined ? Math.max(client.timeout - spent, client.timeout / 2) : Math.max(client.timeout, client.nodes.roundTime);
-    return client.nodes.open({ path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal }, Infinity);
+    return { path: "/v1/watch", query, headers, timeout, repeatable: true, inBackground, signal };
   }
 
   private ownStream(): OwnStream {

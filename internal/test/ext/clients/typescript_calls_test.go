@@ -66,6 +66,13 @@ func TestTypeScriptFindsCluster(t *testing.T) {
 	runNodeTest(t, "environment.mjs", node, secure, ca)
 }
 
+func TestTypeScriptStartWaitsForOneHandshake(t *testing.T) {
+	t.Parallel()
+	node := webtest.StartLoneNode(t).Web
+	secure, ca := startTLSProxy(t, node)
+	runNodeTest(t, "start.mjs", node, secure, ca)
+}
+
 func TestTypeScriptShortLivedClients(t *testing.T) {
 	t.Parallel()
 	node := webtest.StartLoneNode(t).Web

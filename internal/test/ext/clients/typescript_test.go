@@ -84,6 +84,11 @@ func TestTypeScriptRulesOfStreams(t *testing.T) {
 	runWithInternals(t, "stream_rules.mjs", ruleTable(t, "streams"))
 }
 
+func TestTypeScriptStatesOfMirrors(t *testing.T) {
+	t.Parallel()
+	runWithInternals(t, "states.mjs")
+}
+
 // runWithInternals runs a test program that imports modules which the package does not export.
 func runWithInternals(t *testing.T, name string, args ...string) {
 	t.Helper()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 import re
 import ssl
@@ -11,7 +10,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 import doozer
-from doozer._http import exchange
+from doozer._http import BadAnswer, exchange
 from doozer._request import Request
 from doozer._stream import NoAnswer
 from doozer._threads import run_blocking
@@ -41,7 +40,7 @@ def check_result(case: dict[str, Any], call: Callable[..., Any], *args: Any) -> 
     """A call has the value or the error of a case."""
     try:
         answer = call(case, *args)
-    except (doozer.Unavailable, NoAnswer, http.client.HTTPException) as why:
+    except (doozer.Unavailable, NoAnswer, BadAnswer, ConnectionResetError) as why:
         assert "error" in case and re.search(case["error"], str(why)), (case, why)
     else:
         assert (answer.body.decode(), answer.rev) == (case.get("value"), 7), (case, answer.body)

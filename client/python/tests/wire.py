@@ -12,7 +12,7 @@ from urllib.parse import quote, urlencode
 
 import doozer
 from doozer._client import LONG_VALUE, transaction_body
-from doozer._http import MAX_HEAD, exchange
+from doozer._http import MAX_HEAD, BadAnswer, exchange
 from doozer._request import Answer, target_of
 from doozer._threads import run_blocking
 
@@ -59,9 +59,9 @@ def check_answers() -> None:
         assert answer.json().pop() == answer.json().pop() == 1
 
     for data in whole[:0], whole[:20], whole[:-7], whole[:-1], chunks[:-5]:
-        assert isinstance(failure_of(parse, data, 9), http.client.RemoteDisconnected), data
-    assert isinstance(failure_of(parse, b"SSH-2.0\r\n", 9), http.client.BadStatusLine)
-    assert isinstance(failure_of(parse, whole.replace(b"a:1", bytes(MAX_HEAD)), 50_000), http.client.LineTooLong)
+        assert isinstance(failure_of(parse, data, 9), ConnectionResetError), data
+    assert isinstance(failure_of(parse, b"SSH-2.0\r\n", 9), BadAnswer)
+    assert isinstance(failure_of(parse, whole.replace(b"a:1", bytes(MAX_HEAD)), 50_000), BadAnswer)
 
 
 def check_targets() -> None:

@@ -22,17 +22,8 @@ A request goes to the first node that answers. All methods of Client can be call
 Import all of these from doozer itself. Its modules are private.
 """
 
-from ._async import (
-    AsyncCheckedMirror,
-    AsyncClient,
-    AsyncFollower,
-    AsyncLock,
-    AsyncMirror,
-    AsyncRegistration,
-    AsyncService,
-    AsyncSession,
-    AsyncWatch,
-)
+from typing import TYPE_CHECKING as _TYPE_CHECKING
+
 from ._blocking import CheckedMirror, Client, Lock, Mirror, Registration, Service, Session, Watch
 from ._client import Entry, File, Stat, Step, Walk, check, delete, put, put_persistent
 from ._errors import (
@@ -53,6 +44,32 @@ from ._instance import Instance
 from ._mirror import Difference, View
 from ._session import Leader, SessionState
 from ._stream import Change
+
+if _TYPE_CHECKING:
+    from ._async import (
+        AsyncCheckedMirror,
+        AsyncClient,
+        AsyncFollower,
+        AsyncLock,
+        AsyncMirror,
+        AsyncRegistration,
+        AsyncService,
+        AsyncSession,
+        AsyncWatch,
+    )
+else:
+
+    def __getattr__(name: str) -> object:
+        """Import the classes for asyncio at their first use, because asyncio would add half to the import time of a program with threads."""
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from . import _async
+
+        return globals().setdefault(name, getattr(_async, name))
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *__all__} - {"__dir__", "__getattr__"})
+
 
 __all__ = [
     "AsyncCheckedMirror",

@@ -5,7 +5,6 @@ A release is a request that gives up a lock or a session. Its grace is the time 
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import sys
 import threading
@@ -13,7 +12,7 @@ import time
 from collections.abc import Iterator
 from contextvars import ContextVar
 from math import inf
-from typing import Any, Callable
+from typing import Callable
 
 from ._errors import OUTAGES, Unavailable
 from ._runtime import Work
@@ -37,18 +36,6 @@ def is_interrupted() -> bool:
 def out_of_time(grace: float) -> Unavailable:
     """Return the error for a release of a lock or session that no node has answered within grace seconds after an interruption."""
     return Unavailable(f"no node has answered within {grace:g} s after the call was interrupted")
-
-
-class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
-    """A task that only its owner can cancel, by abort. asyncio.run cancels all tasks at its end, and so do many signal handlers."""
-
-    def cancel(self, *_: Any, **__: Any) -> bool:
-        """Ignore the cancellation. The task ends by its own time limit."""
-        return False
-
-    def abort(self) -> None:
-        """Cancel the task."""
-        super().cancel()
 
 
 class GraceTimer:

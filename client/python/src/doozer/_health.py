@@ -7,7 +7,7 @@ import inspect
 import logging
 import ssl
 import string
-import subprocess
+import sys
 import time
 from typing import Callable
 from urllib.parse import parse_qsl, quote, unquote, unquote_to_bytes, urlsplit
@@ -241,7 +241,8 @@ def _failure_in(result: object) -> str | None:
     """Return why the result of a check does not show that the service works, or None if it does."""
     if result is None or isinstance(result, bool):
         return "the check returned false" if result is False else None
-    if isinstance(result, subprocess.CompletedProcess):
+    subprocess = sys.modules.get("subprocess")  # A check that runs a command has imported it, and other programs save the import.
+    if subprocess and isinstance(result, subprocess.CompletedProcess):
         return f"the command of the check exited with status {result.returncode}" if result.returncode else None
     status = getattr(result, "status_code", None) or getattr(result, "status", None)
     is_ok = getattr(result, "ok", 200 <= status < 300 if isinstance(status, int) else None)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import re
 import ssl
 from collections.abc import Mapping
@@ -27,6 +26,10 @@ _CHUNK = re.compile(rb"([0-9A-Fa-f]{1,16})[ \t]*(?:;[^\r]*)?\r\n")
 _FRAMING = "content-length", "transfer-encoding"
 # The headers whose repeated lines are joined; of any other header, only the first line counts.
 _LISTS = *_FRAMING, "content-encoding", "connection"
+
+
+class BadAnswer(Exception):
+    """The bytes of an answer are not valid HTTP."""
 
 
 def check_head(method: str, headers: Mapping[str, str]) -> None:
@@ -68,7 +71,7 @@ async def exchange(connection: Connection, method: str, target: str, headers: Ma
     try:
         while not response.parse_head(await connection.receive()):
             pass
-    except (OSError, http.client.HTTPException):
+    except (OSError, BadAnswer):
         if refused is not None:
             raise refused from None
         raise
@@ -81,14 +84,14 @@ def _parse_status(line: str) -> tuple[int, str, bool]:
     """Parse a status line. Return the status, the reason phrase, and whether the version is HTTP/1.1."""
     found = _STATUS.fullmatch(line)
     if found is None:
-        raise http.client.BadStatusLine(f"not HTTP: {line.rstrip()[:80]!r}")
+        raise BadAnswer(f"not HTTP: {line.rstrip()[:80]!r}")
     return int(found[2]), (found[3] or "").strip(), found[1] == "1"
 
 
 class Response:
     """An HTTP response that is read from a connection.
 
-    Its methods raise OSError or http.client.HTTPException. A cancelled read_part loses no bytes.
+    Its methods raise OSError or BadAnswer. A cancelled read_part loses no bytes.
     """
 
     def __init__(self, connection: Connection, method: str) -> None:
@@ -117,7 +120,7 @@ class Response:
             if head.find(b"\n\n") >= 0 or head[-1:] == b"\n":
                 head, end, rest = data.partition(b"\n\n")
             if len(head) > MAX_HEAD:
-                raise http.client.LineTooLong("the headers")
+                raise BadAnswer("the headers of the answer are too long")
             text = head.decode("latin-1")
             first, has_more, _ = text.partition("\n")
             if not end:
@@ -127,7 +130,7 @@ class Response:
                 return False
             self.status, self.reason, is_current = (200, "OK", True) if first == "HTTP/1.1 200 OK\r" else _parse_status(first)
             if self.status == 101:
-                raise http.client.BadStatusLine("not HTTP: the answer switches to another protocol")
+                raise BadAnswer("not HTTP: the answer switches to another protocol")
             data = rest
 
         self.head, self._buffer = head, data
@@ -179,7 +182,7 @@ class Response:
         """Read one framing line of a chunked body: a chunk's size, the end of a chunk, or a trailer."""
         while (end := self._buffer.find(b"\n")) < 0:
             if len(self._buffer) > MAX_HEAD:
-                raise http.client.LineTooLong("a line of the answer")
+                raise BadAnswer("a line of the answer is too long")
             part = await self.connection.receive()
             if not part and self._next_line == "trailer":  # The connection has ended after the last chunk, so the body is complete.
                 self._next_line, self.keeps_alive = None, False
@@ -195,7 +198,7 @@ class Response:
             self._left = int(found[1], 16)
             self._next_line = "end of chunk" if self._left else "trailer"
         else:
-            raise http.client.HTTPException("the answer has an invalid chunk")
+            raise BadAnswer("the answer has an invalid chunk")
 
     def _take(self, count: int) -> bytes:
         part, self._buffer = self._buffer[:count], self._buffer[count:]
@@ -204,7 +207,7 @@ class Response:
     async def read_part(self) -> bytes:
         """Return the next bytes of the body, or b"" at its end."""
         if self.flaw:
-            raise http.client.HTTPException(self.flaw)
+            raise BadAnswer(self.flaw)
         if self._left == inf and not self._buffer:
             return await self.connection.receive()
         if self._next_line == "size" and not self._buffer:
@@ -239,5 +242,5 @@ class Response:
 
 def _require(part: bytes) -> bytes:
     if not part:
-        raise http.client.RemoteDisconnected("the connection has ended without a complete answer")
+        raise ConnectionResetError("the connection has ended without a complete answer")
     return part

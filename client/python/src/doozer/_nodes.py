@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import base64
 import contextlib
-import http.client
 import json
 import os
 import socket
 import ssl
 import threading
 import time
-from asyncio import CancelledError
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -25,7 +23,7 @@ from ._choice import Choice
 from ._client_file import Content, Source
 from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, OutcomeUnknown, Unavailable
 from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
-from ._http import Response, check_head, exchange, format_fields
+from ._http import BadAnswer, Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Lane, Pool
 from ._race import Race
@@ -286,7 +284,7 @@ class Nodes:
                     return connection
             except BaseException as why:
                 # An only address may be a load balancer, where the next connection reaches another node.
-                if isinstance(why, (socket.timeout, CancelledError, Overtaken)) and len(self.choice.order()) > 1:
+                if isinstance(why, (socket.timeout, Overtaken, *self._runtime.cancellations)) and len(self.choice.order()) > 1:
                     pool.keep_unfinished(connection)
                     raise
                 if isinstance(why, socket.timeout):
@@ -329,7 +327,7 @@ class Nodes:
             if answer.frees_connection():
                 await pool.keep(answer.connection)
             return answer.status == 200
-        except (OSError, http.client.HTTPException):
+        except (OSError, BadAnswer):
             return False
         finally:
             pool.renewal_turns.leave(turn)
@@ -344,7 +342,7 @@ class Nodes:
             answer = await exchange(connection, "GET", "/readyz", {"Host": node.authority}, None)
             await answer.read(MAX_REFUSAL)
             return answer.status == 200
-        except (OSError, http.client.HTTPException):
+        except (OSError, BadAnswer):
             return False
         finally:
             if connection is not None:
@@ -591,10 +589,10 @@ class Nodes:
             else:
                 self._record_refusal(verdict, index, pool, rotation, request, attempts)
             return outcome
-        except CancelledError:
+        except self._runtime.cancellations:
             self._record_cancellation(index, pool, request, begun)
             raise
-        except (OSError, http.client.HTTPException, NoAnswer) as why:
+        except (OSError, BadAnswer, NoAnswer) as why:
             return self._record_break(why, index, rotation, request, attempts, begun, failover.end, connection is not None)
         finally:
             lane.leave(ticket)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import random
 import time
-from asyncio import CancelledError
 from math import inf
 from typing import Callable, Generic, Union
 
@@ -81,7 +80,7 @@ class Race(Generic[T]):
             assert winner is not None and winner.outcome is not None
             self._choice.note_overtaken(self._node, winner.node)
             return [(winner.node, winner.outcome)]
-        except CancelledError:
+        except self._runtime.cancellations:
             if self._hedges:
                 await self._runtime.finish(self._stop_hedges())
             raise

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import http.client
 import io
 import json
 import re
 import string
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any, Callable, Union
+from typing import TYPE_CHECKING, Any, Callable, Union
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._errors import OLD_NODES, Denied, DoozerError, Unavailable, error_of
@@ -18,6 +17,9 @@ from ._pool import Lane, Pool
 from ._stream import NoAnswer
 from ._timeouts import CONNECT_TIMEOUT, MAX_OVERTIME, REACH_TIME
 from ._values import has_wildcard, user_of
+
+if TYPE_CHECKING:
+    from http.client import HTTPMessage
 
 Query = Mapping[str, Union[str, int, None]]
 
@@ -72,12 +74,14 @@ class Answer:
         return int(found[1]) if found else None
 
     @cached_property
-    def headers(self) -> http.client.HTTPMessage:
+    def headers(self) -> HTTPMessage:
         """All headers of the answer, for the callers of Client.nodes.
 
         The library itself reads the attribute fields, which is much cheaper.
         """
-        return http.client.parse_headers(io.BytesIO(self._head.partition(b"\n")[2] + b"\n"))
+        from http.client import parse_headers  # It imports the package email, which would slow down every start.
+
+        return parse_headers(io.BytesIO(self._head.partition(b"\n")[2] + b"\n"))
 
     def json(self) -> Any:
         """Return the body parsed as JSON. Each call returns a new object, which the caller may change."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import random
 import socket
 import time
@@ -10,6 +9,7 @@ from math import inf
 
 from ._attempts import Attempts, Backoff
 from ._errors import DoozerError, Unavailable
+from ._http import BadAnswer
 from ._nodes import Nodes
 from ._runtime import Runtime
 from ._stream import Event, Stream
@@ -69,7 +69,7 @@ class Resumer:
             stream.allow_silence(min(silence, limit))
         try:
             event = None if self._attempts.abandoned.is_set else await stream.next_event()
-        except (OSError, http.client.HTTPException) as why:
+        except (OSError, BadAnswer) as why:
             # This is the client's own timeout. With an errno, the system would be reporting a dead connection.
             if isinstance(why, socket.timeout) and why.errno is None:
                 if silence <= limit:

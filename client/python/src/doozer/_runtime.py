@@ -136,6 +136,7 @@ class Runtime(Protocol):
     """The concurrency primitives that the client's logic uses. Threads and Tasks (for asyncio) implement them."""
 
     has_costly_jobs: bool  # true for threads: starting or waking a job costs as much as a request, and Job.stop does nothing
+    cancellations: tuple[type[BaseException], ...]  # the exceptions that a cancelled call gets; threads have none
 
     def scope(self) -> object:
         """Return a value that identifies the caller's process and event loop. A job runs only in the scope that has started it."""

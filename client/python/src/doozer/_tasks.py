@@ -18,7 +18,7 @@ from collections.abc import AsyncGenerator, Iterable
 from contextvars import ContextVar
 from typing import Any, Callable, cast
 
-from ._cleanup import GraceTimer, ProtectedTask, Send, is_interrupted, out_of_time
+from ._cleanup import GraceTimer, Send, is_interrupted, out_of_time
 from ._connection import READ_SIZE, poller_of, tls_name
 from ._errors import OUTAGES
 from ._lookup import Address, Lookup
@@ -35,6 +35,18 @@ MAX_UNREAD = 1 << 18  # the most unread bytes that a connection buffers; then it
 _interrupted: ContextVar[asyncio.Future[None] | None] = ContextVar("doozer_interrupted", default=None)
 # Keeps the generators of Tasks.watch_end alive, because an event loop has only weak references to them.
 _end_watchers: dict[asyncio.AbstractEventLoop, AsyncGenerator[None, None]] = {}
+
+
+class ProtectedTask(asyncio.Task):  # type: ignore[type-arg]
+    """A task that only its owner can cancel, by abort. asyncio.run cancels all tasks at its end, and so do many signal handlers."""
+
+    def cancel(self, *_: Any, **__: Any) -> bool:
+        """Ignore the cancellation. The task ends by its own time limit."""
+        return False
+
+    def abort(self) -> None:
+        """Cancel the task."""
+        super().cancel()
 
 
 class _Signal:
@@ -435,6 +447,7 @@ class Tasks(Runtime):
     """The Runtime for asyncio, which runs each job as a task of the current event loop."""
 
     has_costly_jobs = False
+    cancellations = (asyncio.CancelledError,)
 
     def __init__(self) -> None:
         self._running: set[asyncio.Task[Any]] = set()  # keeps the tasks alive, because the event loop has only weak references to them

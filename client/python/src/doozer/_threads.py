@@ -121,6 +121,7 @@ class Threads(Runtime):
     """The Runtime for threads, which runs each job in a thread. Jobs cannot be cancelled."""
 
     has_costly_jobs = True
+    cancellations = ()
     _timer: _Timer | None = None
 
     def __init__(self) -> None:

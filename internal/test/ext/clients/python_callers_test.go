@@ -86,6 +86,20 @@ words = re.findall(r"\w+", pydoc.plain(pydoc.render_doc(doozer)).partition("PACK
 print(sorted({*doozer.__all__} - {*words}) or "all is well")`)
 }
 
+// A program with threads does not pay for the import of large modules that it does not use.
+func TestPythonImportsLittle(t *testing.T) {
+	t.Parallel()
+	usePython(t)
+	checkPython(t, nil, "-c", `
+import sys
+before = {*sys.modules}
+import doozer
+assert not {"asyncio", "http.client", "subprocess"} & (sys.modules.keys() - before)
+assert {*doozer.__all__} <= {*dir(doozer)} and not hasattr(doozer, "AsyncNothing")
+from doozer import *
+print(AsyncClient is doozer.AsyncClient and "all is well")`)
+}
+
 // lead campaigns again after each loss, and resigns only after its work has ended.
 func TestPythonLead(t *testing.T) {
 	t.Parallel()

@@ -6,6 +6,7 @@ import functools
 import json
 import logging
 import os
+import random
 import socket
 import sys
 import tempfile
@@ -111,6 +112,22 @@ def check_updates(db: doozer.Client) -> None:
     assert "closed" in str(error_of(lambda: service.instances)) and "closed" in str(error_of(service.updates))
 
 
+def check_any_order(db: doozer.Client) -> None:
+    """After any transactions, a service is the same as a new one. Each change parses only its own files."""
+    dice, values = random.Random(1), ["a:1", "0.0.0.0:1", *(json.dumps({"host": "h", "priority": i % 3, "weight": i // 3}) for i in range(9))]
+    with db.discover("/any") as service:
+        for _ in range(40):
+            paths = dice.sample([f"/any/{name}" for name in ("a", "a-b", "b", "c")], dice.randint(1, 3))
+            steps = [doozer.put(paths[0], dice.choice(values))]
+            steps += [doozer.delete(path) if dice.random() < 0.7 else doozer.put(path, dice.choice(values)) for path in paths[1:]]
+            with mock.patch.object(_service, "_fields_of", wraps=_service._fields_of) as parse:
+                view = service._mirror.wait(db.commit(*steps))
+            assert parse.call_count == sum(step["op"] == "set" for step in steps)
+            state, fresh = service._state, _service.ServiceParser()(view)
+            assert state == fresh and (service.instances, service.active) == (fresh.listed, fresh.active), steps
+            assert state.pick(lambda count: count - 1, []) == fresh.pick(lambda count: count - 1, []), steps
+
+
 def check_saved_copy(db: doozer.Client, copy: Path, directory: str) -> None:
     """While no node answers, a service starts from its saved copy with the same instances and picks, also if that has only raw values."""
     with socket.create_server(("127.0.0.1", 0)) as silent, doozer.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2) as down:
@@ -173,6 +190,7 @@ with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as 
     check_standbys(client)
     check_picks(client)
     check_updates(client)
+    check_any_order(client)
     for saved in ["/values", *(f"/standbys/{i}" for i, case in enumerate(TABLE["services"]) if case["files"])]:
         check_saved_copy(client, Path(folder, saved.replace("/", "-")), saved)
     check_relisting(client, folder + "/back")

@@ -46,6 +46,10 @@ class InstancesCheck(ABC):
     def __call__(self, view: View) -> object:
         """Return the value of the mirror."""
 
+    @abstractmethod
+    def update(self, value: Any, changed: Mapping[str, File | None]) -> object:
+        """Return the value that follows an earlier one after some files have changed. Deleted files are None. This must not block."""
+
 
 class Difference(NamedTuple):
     """A file in two states of a mirror. old is None if the file is new, and new is None if it was deleted."""
@@ -408,9 +412,12 @@ class BaseMirror:
             files.set(path, file)
         self._offer(View(files, rev, self._latest._cluster), changed if self._view is self._latest else None, confirmed)
 
-    def _offer(self, view: View, paths: Iterable[str] | None, confirmed: float, outage: DoozerError | None = None) -> None:
-        """Take a state from a node, and show it if it passes the check. outage says why no watch follows it."""
-        rejected = _run_check(self._parse, view)  # without the lock, since it can be slow
+    def _offer(self, view: View, changed: Mapping[str, File | None] | None, confirmed: float, outage: DoozerError | None = None) -> None:
+        """Take a state from a node, and show it if it passes the check.
+
+        changed has its differences from the shown view, if they are known. outage says why no watch follows it.
+        """
+        rejected = _run_check(self._parse, view, self._view, changed)  # without the lock, since it can be slow
         stop_inherited_job()
         if rejected is not None and self._rejected is None and self._confirmed:
             log.warning("the mirror of %s keeps its files: %s", self._glob, rejected.detail)
@@ -419,7 +426,7 @@ class BaseMirror:
             self._has_other_rights, self._forbidden = False, None
             self._changed.notify_all()
             if rejected is None:
-                self._show(view, paths, confirmed)
+                self._show(view, changed, confirmed)
                 if self._saver is not None:
                     self._saver.note(has_changed=True)
 
@@ -611,13 +618,18 @@ def _view_of(files: Iterable[File], rev: int, cluster: str) -> View:
     return View(_Files({file.path: file for file in files}), rev, cluster)
 
 
-def _run_check(check: Check | None, view: View) -> Rejected | None:
-    """Set the value of a view, or return why it does not pass."""
+def _run_check(check: Check | None, view: View, before: View | None = None, changed: Mapping[str, File | None] | None = None) -> Rejected | None:
+    """Set the value of a view, or return why it does not pass. changed has its differences from the view before, if they are known."""
+    if check is None:
+        return None
     try:
-        view._value = None if check is None else check(view)
+        if before is not None and changed is not None and isinstance(check, InstancesCheck):
+            view._value = check.update(before._value, changed)
+            return None
+        view._value = check(view)
         if view._value is False:
             raise ValueError("the check has returned False")
-        if check is not None and inspect.isawaitable(view._value):
+        if inspect.isawaitable(view._value):
             raise TypeError("the check must not be async")
     except (Exception, SystemExit) as why:  # parsers of settings often call sys.exit
         rejected = Rejected(f"the files of revision {view.rev} did not pass the check: {type(why).__name__}: {why}")

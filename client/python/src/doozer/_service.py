@@ -5,7 +5,11 @@ from __future__ import annotations
 import bisect
 import contextlib
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
+from itertools import accumulate
+from math import inf
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ._client import File, InstanceFile
@@ -28,56 +32,96 @@ def glob_of_service(service: str) -> str:
     return service.rstrip("/") + "/*"
 
 
-class Instances(NamedTuple):
-    """The instances of a service at one revision, sorted by name: all of them, and those that are not standbys."""
+class _Entry(NamedTuple):
+    """A usable instance, with the fields that decide which requests it gets."""
 
-    listed: tuple[Instance, ...]
-    active: tuple[Instance, ...]
-    # Each active instance has as many tickets as its share. Those of active[i] are range(bounds[i], bounds[i + 1]).
-    bounds: tuple[int, ...]
-    places: dict[str, int]  # the index in active, by name
+    name: str
+    rank: int
+    share: int
+    tickets: int  # the share of an active instance, and 0 for a standby
+    instance: Instance
+
+
+class Instances:
+    """The usable instances of a service at one revision, sorted by name. Those with the lowest rank are active. It never changes."""
+
+    def __init__(self, entries: list[_Entry], listed: list[Instance], lowest: float, tickets: int) -> None:
+        self._entries = entries
+        self.listed = listed  # the instances of the entries
+        self._lowest = lowest  # the rank of the active instances; inf without instances
+        self._tickets = tickets  # the sum over all entries
+        self._active: list[Instance] | None = None  # None until the program asks for them
+        self._bounds: list[int] = []  # The tickets of listed[i] are range(_bounds[i], _bounds[i + 1]). The first pick computes them.
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Instances) and self._entries == other._entries
+
+    @property
+    def active(self) -> list[Instance]:
+        """The instances that are not standbys. The caller must not change the list."""
+        if self._active is None:
+            self._active = [instance for instance in self.listed if not instance.standby]
+        return self._active
+
+    def updated(self, files: Iterable[tuple[str, File | None]]) -> Instances:
+        """Return the instances after some files have changed. Each file comes after its path, and is None if it was deleted.
+
+        The other instances cost only two copies of a list, unless another rank becomes active.
+        """
+        entries, listed, lowest, tickets = self._entries.copy(), self.listed.copy(), self._lowest, self._tickets
+        for path, file in files:
+            name = path.rpartition("/")[2]
+            at, is_known = _find_entry(entries, name)
+            if is_known:
+                tickets -= entries[at].tickets
+                del entries[at], listed[at]
+            if file is not None and "unusable" not in (fields := _fields_of(file)):
+                lowest = min(lowest, fields["rank"])
+                entry = _entry_of(name, file, fields, fields["rank"] != lowest)
+                tickets += entry.tickets
+                entries.insert(at, entry)
+                listed.insert(at, entry.instance)
+        return Instances(entries, listed, lowest, tickets) if tickets and lowest == self._lowest else _activate_lowest(entries)
 
     def pick(self, draw: Callable[[int], int], excluded: Iterable[Instance]) -> Instance | None:
         """Return the active instance that has a drawn ticket, or None. draw(n) returns a number in range(n)."""
-        places = {self.places[instance.name] for instance in excluded if instance.name in self.places}
-        skipped = [range(self.bounds[i], self.bounds[i + 1]) for i in sorted(places)]
-        count = self.bounds[-1] - sum(map(len, skipped))
+        bounds = self._bounds = self._bounds or [0, *accumulate(map(attrgetter("tickets"), self._entries))]
+        found = {_find_entry(self._entries, instance.name) for instance in excluded}
+        skipped = [range(bounds[at], bounds[at + 1]) for at, is_known in sorted(found) if is_known]
+        count = self._tickets - sum(map(len, skipped))
         if not count:
             return None
         ticket = draw(count)
         for tickets in skipped:
             if ticket >= tickets.start:
                 ticket += len(tickets)
-        return self.active[bisect.bisect_right(self.bounds, ticket) - 1]
+        return self.listed[bisect.bisect_right(bounds, ticket) - 1]
+
+
+def _find_entry(entries: list[_Entry], name: str) -> tuple[int, bool]:
+    """Return the index at which a name belongs, and whether the entry there has that name."""
+    at = bisect.bisect_left(entries, (name,))
+    return at, at < len(entries) and entries[at].name == name
+
+
+def _activate_lowest(entries: list[_Entry]) -> Instances:
+    """Return the instances in which exactly those with the lowest rank are active. This changes the list."""
+    lowest = min((entry.rank for entry in entries), default=inf)
+    for at, entry in enumerate(entries):
+        if (is_standby := entry.rank != lowest) != entry.instance.standby:
+            entries[at] = entry._replace(tickets=0 if is_standby else entry.share, instance=replace(entry.instance, standby=is_standby))
+    return Instances(entries, [entry.instance for entry in entries], lowest, sum(entry.tickets for entry in entries))
 
 
 class ServiceParser(InstancesCheck):
-    """The check function of a service's mirror, which turns the files into instances. The usable ones with the lowest rank are active."""
-
-    def __init__(self) -> None:
-        # The latest view's instances by path, each with the file that it was made from. Most files stay the same from view to view.
-        self._known: dict[str, tuple[File, dict[str, Any], Instance | None]] = {}
+    """The check function of a service's mirror, which turns the files into instances."""
 
     def __call__(self, view: View) -> Instances:
-        before, known = self._known, {}
-        for file in view.values():
-            entry = before.get(file.path)
-            known[file.path] = entry if entry and entry[0] is file else (file, _fields_of(file), None)
-        usable = [entry for entry in known.values() if "unusable" not in entry[1]]
-        lowest = min((fields["rank"] for _, fields, _ in usable), default=0)
+        return _activate_lowest([]).updated(view._files.as_dict().items())
 
-        listed, bounds = [], [0]
-        for file, fields, instance in usable:
-            is_standby = fields["rank"] != lowest
-            if instance is None or instance.standby != is_standby:
-                instance = _instance_of(file, fields, is_standby)
-                known[file.path] = file, fields, instance
-            listed.append(instance)
-            if not is_standby:
-                bounds.append(bounds[-1] + fields["share"])
-        self._known = known
-        active = tuple(instance for instance in listed if not instance.standby)
-        return Instances(tuple(listed), active, tuple(bounds), {instance.name: i for i, instance in enumerate(active)})
+    def update(self, value: Instances, changed: Mapping[str, File | None]) -> Instances:
+        """See InstancesCheck."""
+        return value.updated(changed.items())
 
 
 def _fields_of(file: File) -> dict[str, Any]:
@@ -87,10 +131,10 @@ def _fields_of(file: File) -> dict[str, Any]:
     return fields
 
 
-def _instance_of(file: File, fields: dict[str, Any], is_standby: bool) -> Instance:
-    name, tags = file.path.rpartition("/")[2], tuple(fields.get("tags", ()))
-    address, host, port = fields["address"], fields["host"], fields["port"]
-    return Instance(name, address, host, port, fields["priority"], fields["weight"], tags, is_standby, file.value, file.rev)
+def _entry_of(name: str, file: File, fields: dict[str, Any], is_standby: bool) -> _Entry:
+    address, host, port, tags = fields["address"], fields["host"], fields["port"], tuple(fields.get("tags", ()))
+    instance = Instance(name, address, host, port, fields["priority"], fields["weight"], tags, is_standby, file.value, file.rev)
+    return _Entry(name, fields["rank"], fields["share"], 0 if is_standby else fields["share"], instance)
 
 
 class BaseService:

@@ -77,12 +77,28 @@ def check_many(db: doozer.Client, keep: Callable) -> None:
 def check_requests(db: doozer.Client, keep: Callable) -> None:
     """The start of a watch takes one request, and mirrors send none but those of the shared stream."""
     keep(patch.object(_watch, "ACCEPT_TIME", 600))
+    keep(patch.object(_sharing, "GATHER_TIME", (0, 0)))
     opened = keep(patch.object(db._nodes, "open", wraps=db._nodes.open))
     mirrors = [keep(db.mirror(DIR + "/counted")) for _ in range(3)]
     rev = admin.set(DIR + "/counted/a", "")
     assert all(mirror.wait(rev) for mirror in mirrors) and {call.args[0] for call in opened.call_args_list} == {"/v1/watches"}
     assert next(keep(db.watch(DIR + "/counted", rev))).rev == rev
     assert [call.args[0] for call in opened.call_args_list].count("/v1/watch") == 1
+
+
+def check_start(db: doozer.Client, keep: Callable[[Any], Any]) -> None:
+    """The mirrors and the registration of a start cost one check and one stream, and miss no change from before that stream."""
+    keep(patch.object(_sharing, "GATHER_TIME", (600, 600)))
+    opened = keep(patch.object(db._nodes, "open", wraps=db._nodes.open))
+    mirrors = [keep(db.mirror(DIR + "/start")) for _ in range(2)]
+    server = keep(db.register(DIR + "/start", "server", ""))
+    until(lambda: len(carried(db)) == 3)
+    assert [(call.args[0], call.args[2].get("Doozer-Check")) for call in opened.call_args_list] == [("/v1/watch", "1")]
+
+    (stream,), rev = db._sharing.streams.values(), admin.get(server.path).rev
+    globals().get("ON_LOOP", lambda call: call())(stream.gathered.set)  # ends the wait that this check has prolonged
+    assert all(server.path in mirror.wait(rev) for mirror in mirrors)
+    assert [call.args[0] for call in opened.call_args_list] == ["/v1/watch", "/v1/watches"]
 
 
 def check_full_stream(db: doozer.Client, keep: Callable) -> None:
@@ -356,7 +372,7 @@ logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getM
 shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_refused_route]
 shared += [check_lock_without_stream, check_lock_in_fleet]
 alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings, check_new_reasons]
-alone += [check_requests]
+alone += [check_requests, check_start]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]
 for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):

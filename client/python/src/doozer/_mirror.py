@@ -193,7 +193,8 @@ class BaseMirror:
         """Read all files, and start the job that follows them."""
         self._reset()
         try:
-            await self._load_or_use_saved()
+            with self._client._sharing.gathering():
+                await self._load_or_use_saved()
             if self._rejected is not None and not self._confirmed:
                 await self._use_saved_instead(self._rejected)
             if self._saver is not None:

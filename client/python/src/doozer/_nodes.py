@@ -85,7 +85,8 @@ class Nodes:
         self._stamps = Stamps()
         self.addresses = sorted({node.url for node in self._nodes})
         self.user = "" if secret is None else user_of(secret_in(secret))
-        if any(node.tls for node in self._nodes):  # handshakes are costly, so only the nearest node gets one
+        self.has_tls = any(node.tls for node in self._nodes)
+        if self.has_tls:  # handshakes are costly, so only the nearest node gets one
             self._trips = 1  # of a probe
             self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, self._is_healthy, NEAR)
         else:

@@ -115,7 +115,8 @@ class BaseRegistration:
             if health is not None:
                 self._monitor = Monitor(self.path, health, self._wake.set, self._runtime)
             if not background:
-                await self._report_first()
+                with self.client._sharing.gathering():
+                    await self._report_first()
             self._keeper = self._runtime.spawn(self._keep(), "doozer-registration")
         except BaseException:
             await self._runtime.finish(self._end())

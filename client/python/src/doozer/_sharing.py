@@ -5,12 +5,14 @@ _failover.py defines the terms.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import logging
 import sys
 import threading
 import time
 from abc import ABC, abstractmethod
+from collections.abc import Iterator
 from math import inf
 from typing import Any
 
@@ -19,10 +21,10 @@ from ._errors import OLD_NODES, OUTAGES, DoozerError, Unavailable
 from ._nodes import Nodes
 from ._request import NEW_RULES, UNTIL, WATCHES, Query
 from ._resumer import Resumer
-from ._runtime import Job, Runtime
+from ._runtime import Flag, Job, Runtime
 from ._stream import Event, Stream
 from ._survey import try_to_spawn
-from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, PLACE_TIME, UNSHARED_TIME
+from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, GATHER_TIME, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
@@ -91,6 +93,7 @@ class Sharing:
         self.places: dict[object, float] = {}  # for each new watch with a stream of its own: until when it counts against MAX_ALONE
         self.newest: object = None  # the key of the watch that was last added to places
         self._busy: tuple[object, float] = None, -inf  # the only watch that may have its own stream because it is busy, and until when
+        self.gather_until = -inf  # Until this time, a new stream waits for further watches. See gathering.
         self.has_worked = False  # true once any shared stream has opened
         self.misses = 0  # how often in a row a shared stream has failed to open while the stream of a single watch did open
 
@@ -103,6 +106,19 @@ class Sharing:
     def is_working(self) -> bool:
         """Whether a node has accepted a shared stream of the caller's process and event loop, and that stream has no problem."""
         return any(stream.is_at_home and stream.is_working for stream in list(self.streams.values()))
+
+    @contextlib.contextmanager
+    def gathering(self) -> Iterator[None]:
+        """Delay a new stream while a mirror or a registration opens, and briefly afterwards.
+
+        A program opens several of them at its start. An open stream would have to reopen for each, with a handshake.
+        """
+        pause, most = GATHER_TIME if self.nodes.has_tls else (-inf, -inf)
+        self.gather_until = time.monotonic() + most
+        try:
+            yield
+        finally:
+            self.gather_until = time.monotonic() + pause
 
     def note_refusal(self) -> None:
         """Note that a node is too full for a shared stream, or that a proxy forbids it."""
@@ -167,6 +183,10 @@ class SharedStream(Resumer):
         # The watches in the request that opened the current stream; an event names its watch by an index into this list.
         self._listed: list[Subscription] = []
         self._is_stale = False  # true if _listed is out of date, so that the stream has to reopen
+        self.gathered = Flag(sharing.runtime)  # set when the stream no longer waits for further watches before it opens
+        if time.monotonic() >= sharing.gather_until:
+            self.gathered.set()
+        self.is_checked = False  # true once a node has accepted the check of one of its watches
         self._waste = 0  # the bytes received for watches that have left
         self._waits = False  # true if the current outage has been logged
         # True once the node has shown progress. The first beat proves nothing, because a node that is cut off sends it too.
@@ -179,8 +199,8 @@ class SharedStream(Resumer):
 
     @property
     def is_working(self) -> bool:
-        """Whether the stream has opened, and has no problem."""
-        return bool(self._opened) and self.problem is None and not self.is_over
+        """Whether a node has accepted the stream or one of its watches, and the stream has no problem."""
+        return (self.is_checked or bool(self._opened)) and self.problem is None and not self.is_over
 
     def add(self, subscription: Subscription) -> bool:
         """Add a watch if the stream has room, and return whether it was added."""
@@ -234,6 +254,7 @@ class SharedStream(Resumer):
 
     async def _run(self) -> None:
         try:
+            await self._gather()
             while not self.is_over:
                 try:
                     await self._step()
@@ -249,6 +270,13 @@ class SharedStream(Resumer):
             self._sharing.note_refusal()
         finally:
             self._dissolve()
+
+    async def _gather(self) -> None:
+        pause, most = GATHER_TIME
+        end = time.monotonic() + most
+        while not (self.gathered.is_set or self.is_over) and (left := min(end, self._sharing.gather_until) - time.monotonic()) > 0:
+            await self.gathered.wait(min(left, pause))
+        self.gathered.set()
 
     async def _is_blocked(self) -> bool:
         """After the shared stream has failed to open, return whether only the streams of single watches work.

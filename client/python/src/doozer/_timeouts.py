@@ -124,6 +124,9 @@ LEAST_MARGIN = 1.0
 CONFIRM_PAUSE = 4.5
 # A shared stream stays open for at least this long before it reopens to include new watches.
 BATCH_TIME = 0.2
+# With TLS, a new shared stream opens this long after a mirror or a registration has opened, so that the next ones need no further
+# handshake. While another one is opening, the stream waits longer, up to the second time.
+GATHER_TIME = 0.02, 1.0
 # A new watch keeps a stream of its own for this long, and then joins the shared stream.
 ALONE_TIME = 1.0
 # A new mirror waits this long for a shared stream that is opening. Then it asks a node whether its watch is refused.

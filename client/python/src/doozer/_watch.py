@@ -85,8 +85,9 @@ class BaseWatch(Resumer):
         await self._begin(timeout)
 
     async def _await_acceptance(self, inbox: Inbox, timeout: float) -> bool:
-        """Return whether the watch stays in a shared stream that is opening. If that stream is slow, ask a node for the watch's error."""
-        end = time.monotonic() + min(ACCEPT_TIME, timeout / 2)
+        """Return whether the watch stays in a shared stream that is opening. If that is slow or gathers, ask a node for the watch's error."""
+        gathering = inbox.stream if inbox.stream is not None and not inbox.stream.gathered.is_set else None
+        end = time.monotonic() + (0 if gathering else min(ACCEPT_TIME, timeout / 2))
         while not (inbox.is_accepted or inbox.has_ended) and (left := end - time.monotonic()) > 0:
             await inbox.bell.wait(left)
         if inbox.is_accepted or inbox.has_ended:
@@ -96,6 +97,8 @@ class BaseWatch(Resumer):
         self._attempts.in_background = True
         if not stream.is_only_checked:  # a proxy has removed the header
             stream.close()
+        if gathering:
+            gathering.is_checked = True
         return True
 
     async def _begin(self, timeout: float | None = None) -> None:

@@ -60,6 +60,17 @@ def file_of(path: str, value: bytes, rev: int, instance: dict[str, Any] | None) 
     return file
 
 
+def _files_in(listed: list[dict[str, Any]]) -> list[File]:
+    """Return the files in the answer to a walk. A plain file with text needs no call of a Python function, which would double its cost."""
+    new = tuple.__new__
+    return [
+        new(File, (told["path"], told["value"].encode(), told["rev"]))
+        if "value" in told and "instance" not in told
+        else file_of(told["path"], value_in(told), told["rev"], told.get("instance"))
+        for told in listed
+    ]
+
+
 class Stat(NamedTuple):
     """What there is to know about a file besides its value. The times are seconds, or None if the file has no lifetime."""
 
@@ -254,8 +265,8 @@ class BaseClient:
             query: Query = {"glob": glob, "after": after, "rev": rev, "values": 1, "limit": MAX_WALK, **rules}
             told = (await self._nodes.ask("GET", "/v1/walk", query, timeout=timeout or self.timeout)).json()
             after, rev = told.get("next"), int(told["rev"])
-            for file in told["files"]:
-                files.append(file_of(file["path"], value_in(file), file["rev"], file.get("instance")))
-                self._seen_changes.note(rev, file["path"], file["rev"])
+            page = _files_in(told["files"])
+            self._seen_changes.note_files(rev, page)
+            files += page
             if after is None:
                 return Walk(files, rev)

@@ -306,7 +306,8 @@ class BaseMirror:
         walk = await self._client._walk(self._glob, timeout, self._rules)
         cluster = "" if self._saver is None else await read_cluster(self._client, walk.rev, timeout)
         shown = self._view  # Unchanged files keep their objects, and their memory. Those of a saved copy may lack the node's fields.
-        files = walk.files if self._has_instances else (shown[file.path] if shown.get(file.path) == file else file for file in walk.files)
+        keeps_files = shown and not self._has_instances
+        files = (shown[file.path] if shown._files.get(file.path) == file else file for file in walk.files) if keeps_files else walk.files
         view = _view_of(files, walk.rev, cluster)
         await self._check_relisting(view, timeout)
         if self._has_other_rights and any(path in self._latest and path not in view for path in shown):
@@ -545,7 +546,8 @@ class BaseMirror:
         loop, since = _Loop(), self._first if since is None else since
         assert since is not None  # the mirror has begun
         with self._changed:
-            loop.note(since._files, self._view._files, None)
+            if since is not self._view:
+                loop.note(since._files, self._view._files, None)
             self._loops.add(loop)
         return loop
 

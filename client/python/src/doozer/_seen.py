@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import threading
 from collections import deque
+from collections.abc import Iterable
 
 MAX_REVISIONS = 1024  # the most revisions that SeenChanges remembers; then it forgets the oldest
+_UNCOUNTED = "/ctl/"  # Any recovery can drop changes below this directory, so they do not count.
 
 
 class SeenChanges:
@@ -22,7 +24,7 @@ class SeenChanges:
 
     def note(self, rev: int, path: str, changed: int) -> None:
         """Record that an answer at the revision rev included the file at path, which was last written at the revision changed."""
-        if path.startswith("/ctl/"):  # Any recovery can drop changes below /ctl, so they do not count.
+        if path.startswith(_UNCOUNTED):
             return
         with self._lock:
             if rev not in self._latest:
@@ -32,6 +34,15 @@ class SeenChanges:
                     del self._latest[self._order.popleft()]
             elif changed > self._latest[rev]:
                 self._latest[rev] = changed
+
+    def note_files(self, rev: int, files: Iterable[tuple[str, bytes, int]]) -> None:
+        """Record that an answer at the revision rev included these files."""
+        latest, latest_path = 0, ""
+        for path, _, changed in files:
+            if changed > latest and not path.startswith(_UNCOUNTED):
+                latest, latest_path = changed, path
+        if latest:
+            self.note(rev, latest_path, latest)
 
     def before(self, start: int | None) -> int:
         """Return the revision of the latest change that the program saw in an answer at the revision start - 1, or 0 if there was none."""

@@ -14,7 +14,7 @@ from typing import Any, Callable
 from unittest.mock import patch
 
 import doozer
-from doozer import _health, _inbox, _sharing, _watch
+from doozer import _health, _inbox, _mirror, _sharing, _watch
 
 _, USER, ADMIN, DIR, RULES = sys.argv
 admin = doozer.Client.from_file(ADMIN, timeout=60)
@@ -99,6 +99,21 @@ def check_start(db: doozer.Client, keep: Callable[[Any], Any]) -> None:
     globals().get("ON_LOOP", lambda call: call())(stream.gathered.set)  # ends the wait that this check has prolonged
     assert all(server.path in mirror.wait(rev) for mirror in mirrors)
     assert [call.args[0] for call in opened.call_args_list] == ["/v1/watch", "/v1/watches"]
+
+
+def check_relay(db: doozer.Client, keep: Callable[[Any], Any]) -> None:
+    """The job of the stream applies single changes to a waiting mirror, unless it has a check. Transactions stay whole and in order."""
+    paths = [f"{DIR}/relay/{name}" for name in "abc"]
+    with patch.object(_mirror.BaseMirror, "_take_relayed", autospec=True, side_effect=_mirror.BaseMirror._take_relayed) as relayed:
+        plain, checked = keep(db.mirror(DIR + "/relay/*")), keep(db.mirror(DIR + "/checked", check=len))
+        count = 0
+        while count < 10 or not relayed.called:
+            count += 1
+            assert checked.wait(admin.set(DIR + "/checked", "")).value == 1
+            view = plain.wait(admin.commit(*(doozer.put(path, str(count)) for path in paths)))
+            assert [file.text for file in view.values()] == [str(count)] * 3
+            assert plain.wait(admin.set(paths[0], "single"))[paths[0]].text == "single"
+    assert {call.args[0]._glob for call in relayed.call_args_list} == {DIR + "/relay/*"}
 
 
 def check_full_stream(db: doozer.Client, keep: Callable) -> None:
@@ -372,7 +387,7 @@ logging.getLogger("doozer").addFilter(lambda record: warnings.append(record.getM
 shared = [check_many, check_full_stream, check_slow_reader, check_budget, check_errors, check_short_history, check_refused_route]
 shared += [check_lock_without_stream, check_lock_in_fleet]
 alone = [check_short_watches, check_join, check_late_join, check_sole_watch, check_busy_watch, check_close, check_warnings, check_new_reasons]
-alone += [check_requests, check_start]
+alone += [check_requests, check_start, check_relay]
 if "ON_LOOP" not in globals():
     shared, alone = [check_fork, *shared], [check_fork, check_close_while_opening, *alone]
 for most, checks in ((0, shared), (_sharing.MAX_ALONE, alone)):

@@ -6,7 +6,7 @@ import threading
 import time
 from collections import deque
 from math import inf
-from typing import Any, Optional
+from typing import Any, Callable, Optional
 
 from ._errors import DoozerError
 from ._request import Query
@@ -65,6 +65,8 @@ class Inbox(Subscription):
         self.has_ended = False  # true once no further delivery will be added
         self.end: Event | None = None  # the event with which the node has ended the watch, if it has
         self.bell = runtime.bell()  # wakes the reader after a change, a new problem, or the end; most beats do not ring it
+        self._relay: Callable[[Delivery], None] | None = None  # set during wait_relaying
+        self._relaying = threading.Lock()  # guards _relay, and is held while it runs
         self._spare: list[Stream] = []  # the watch's own stream, if keep_spare has kept it; a list, so that pop gives it to only one thread
         self._is_level = False  # true once the node has sent all earlier changes, so that the watch is up to date
         # From this time on, a beat wakes the reader. Only copies of files, such as mirrors, need that, to know their age.
@@ -106,8 +108,29 @@ class Inbox(Subscription):
             budget.enforce()
         budget.room -= size
         self._put((event["id"], change_in(event, told), told.get("more", False), size, None, time.time() if self._is_level else 0))
-        self.bell.ring()
+        if self._relay is None or not self._relay_change():
+            self.bell.ring()
         return has_room
+
+    async def wait_relaying(self, relay: Callable[[Delivery], None]) -> None:
+        """Wait for the bell. Meanwhile the stream's job passes single changes to relay, which saves the reader's wake-ups.
+
+        relay must not block. A backlog still goes to the reader, so that it delays no other watch.
+        """
+        self._relay = relay
+        try:
+            await self.bell.wait()
+        finally:
+            with self._relaying:
+                self._relay = None
+
+    def _relay_change(self) -> bool:
+        with self._relaying:
+            relay, stream = self._relay, self.stream
+            if relay is None or len(self._unread) != 1 or stream is None or stream.has_backlog or (delivery := self.take()) is None:
+                return False
+            relay(delivery)
+            return True
 
     def take_state(self, problem: DoozerError | None) -> None:
         """Queue the stream's state for the reader. Wake the reader only if the state is news, or a mirror has to update its age."""

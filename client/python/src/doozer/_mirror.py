@@ -11,6 +11,7 @@ import os
 import time
 from abc import ABC, abstractmethod
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
+from functools import partial
 from typing import Any, Callable, Literal, NamedTuple, TypeVar, Union, overload
 
 from ._attempts import Backoff
@@ -356,7 +357,7 @@ class BaseMirror:
                     with self._changed:  # at random, since all mirrors of a node or a user get here together
                         await self._changed.until(lambda: self._end, self._backoff.next_pause())
         except BaseException as why:
-            self._finish(DoozerError(f"the mirror of {self._glob} has failed: {why!r}"))
+            self._note_failure(why)
             raise
         finally:
             if self._watch is not None:
@@ -391,17 +392,33 @@ class BaseMirror:
         watch = self._watch or await self._open_watch(self._latest.rev)
         self._outage, self._is_saved = None, False
         changed: dict[str, File | None] = {}
+        # A program's own check can be slow, so it never runs in the job of the shared stream.
+        sink = partial(self._take_relayed, watch, changed) if self._parse is None or self._has_instances else None
         while self._end is None:
-            change = await watch._advance()
-            if change is not None:
-                changed[change.path] = _file_after(change)
-                if not watch.has_more:
-                    self._apply(changed, change.rev, max(self._confirmed, watch._confirmed))
-                    changed = {}
-            elif self._rejected is None:
-                self._confirmed = max(self._confirmed, watch._confirmed)
-                if self._saver is not None:
-                    self._saver.note(has_changed=False)
+            self._take_event(watch, changed, await watch._advance(sink))
+
+    def _take_event(self, watch: BaseWatch, changed: dict[str, File | None], change: Change | None) -> None:
+        """Take a change, or the news of an event without one. changed collects the files of the current transaction."""
+        if change is not None:
+            changed[change.path] = _file_after(change)
+            if not watch.has_more:
+                self._apply(changed, change.rev, max(self._confirmed, watch._confirmed))
+                changed.clear()
+        elif self._rejected is None:
+            self._confirmed = max(self._confirmed, watch._confirmed)
+            if self._saver is not None:
+                self._saver.note(has_changed=False)
+
+    def _take_relayed(self, watch: BaseWatch, changed: dict[str, File | None], change: Change | None) -> None:
+        """Is _take_event in the job of the shared stream. After an error the mirror would lack the change, so it ends."""
+        try:
+            self._take_event(watch, changed, change)
+        except BaseException as why:
+            self._note_failure(why)
+            raise
+
+    def _note_failure(self, why: BaseException) -> None:
+        self._finish(DoozerError(f"the mirror of {self._glob} has failed: {why!r}"))
 
     def _snapshot(self) -> Saved:
         with self._changed:

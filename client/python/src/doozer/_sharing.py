@@ -202,6 +202,12 @@ class SharedStream(Resumer):
         """Whether a node has accepted the stream or one of its watches, and the stream has no problem."""
         return (self.is_checked or bool(self._opened)) and self.problem is None and not self.is_over
 
+    @property
+    def has_backlog(self) -> bool:
+        """Whether further events have arrived, which the job has not passed on yet."""
+        stream = self._stream
+        return stream is not None and bool(stream.received)
+
     def add(self, subscription: Subscription) -> bool:
         """Add a watch if the stream has room, and return whether it was added."""
         with self._lock:

@@ -10,11 +10,12 @@ import weakref
 from collections import deque
 from functools import partial
 from math import ceil, inf
+from typing import Callable, Optional
 
 from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, TooLate
-from ._inbox import Inbox
+from ._inbox import Delivery, Inbox
 from ._request import CHECK, UNTIL, name_user, query_of_rules
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
@@ -25,6 +26,8 @@ log = logging.getLogger(__package__)
 
 TURN = 0.01  # seconds after which a watch with a backlog lets other tasks run, such as the renewal of a session
 BUSY_WAITS = 300  # handoffs that cost about as much as the handshakes that avoid them. A bulk of changes needs few
+
+Sink = Callable[[Optional[Change]], None]  # takes the result of BaseWatch._advance, and does not block
 
 
 class BaseWatch(Resumer):
@@ -122,14 +125,17 @@ class BaseWatch(Resumer):
         self._drop()
         return None
 
-    async def _advance(self) -> Change | None:
-        """Wait for one event or problem, and return the change in it, if there is one."""
+    async def _advance(self, sink: Sink | None = None) -> Change | None:
+        """Wait for one event or problem, and return the change in it, if there is one.
+
+        During the wait, the job of the shared stream may pass earlier changes to sink. Those calls have ended when this one returns.
+        """
         if time.monotonic() - self._turn > TURN:
             await self._client._runtime.sleep(0)
             self._turn = time.monotonic()
         change, self._early = self._early, None
         try:
-            return change or await self._read()
+            return change or await self._read(sink=sink)
         except OUTAGES as why:
             if why.reason == OLD_NODES:  # The request has failed long before its timeout.
                 self._resume = time.monotonic() + self._backoff.next_pause()
@@ -219,7 +225,7 @@ class BaseWatch(Resumer):
         self._attempts.queue_time = QUEUE_TIME if only_check else 0
         return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, timeout, BEAT, self._attempts)
 
-    async def _read(self, timeout: float | None = None) -> Change | None:
+    async def _read(self, timeout: float | None = None, sink: Sink | None = None) -> Change | None:
         """Read an event, and return the change in it, if there is one. Without a source of events, find one."""
         if self._join_at:
             return await self._read_alone()
@@ -233,13 +239,7 @@ class BaseWatch(Resumer):
         while True:
             has_ended = inbox.has_ended
             if (delivery := inbox.take()) is not None:
-                position, change, has_more, _, self.problem, confirmed = delivery
-                self._last = position or self._last
-                if change is not None:
-                    self._take_change(change, has_more)
-                if confirmed > self._confirmed and not self.has_more:
-                    self._confirmed = confirmed
-                return change
+                return self._take_delivery(delivery)
             if has_ended:
                 self._continue_alone(inbox)
                 return None
@@ -249,7 +249,19 @@ class BaseWatch(Resumer):
             if self._count_wait():
                 await self._leave_while_busy(inbox)
                 return None
-            await inbox.bell.wait()
+            await (inbox.bell.wait() if sink is None else inbox.wait_relaying(partial(self._relay, sink)))
+
+    def _relay(self, sink: Sink, delivery: Delivery) -> None:
+        sink(self._take_delivery(delivery))
+
+    def _take_delivery(self, delivery: Delivery) -> Change | None:
+        position, change, has_more, _, self.problem, confirmed = delivery
+        self._last = position or self._last
+        if change is not None:
+            self._take_change(change, has_more)
+        if confirmed > self._confirmed and not self.has_more:
+            self._confirmed = confirmed
+        return change
 
     def _continue_alone(self, ended: Inbox) -> None:
         spare, self._shares = ended.take_spare(), False

@@ -87,8 +87,8 @@ type libraryProgram struct {
 
 // measureLibraries runs the programs by turns, in the opposite order in each second round.
 func (b *bench) measureLibraries(ctx context.Context, t *table) error {
-	if out, err := exec.CommandContext(ctx, debianPython, "-c", "import etcd3").CombinedOutput(); err != nil {
-		return fmt.Errorf("python3-etcd3: %w; `sudo make tools` installs it: %s", err, out)
+	if err := checkPythonEtcd(ctx); err != nil {
+		return err
 	}
 	all, err := startSystems(ctx, b.temp, b.shipped(), startSecureEtcd)
 	if err != nil {
@@ -146,6 +146,14 @@ func (b *bench) libraryPrograms(ctx context.Context, doozer, etcd *system) ([]li
 		}
 	}
 	return programs, installNpmEtcd(ctx, filepath.Dir(clients), etcd.dir)
+}
+
+// checkPythonEtcd returns an error unless debianPython has etcd's library.
+func checkPythonEtcd(ctx context.Context) error {
+	if out, err := exec.CommandContext(ctx, debianPython, "-c", "import etcd3").CombinedOutput(); err != nil {
+		return fmt.Errorf("python3-etcd3: %w; `sudo make tools` installs it: %s", err, out)
+	}
+	return nil
 }
 
 // installNpmEtcd installs the version of npm's etcd3 with which a checkout tests the gateway.

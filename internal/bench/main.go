@@ -14,7 +14,7 @@
 // the CPU time of all. rest.go measures a cluster in which nothing changes, and growth.go one that
 // has grown and aged. script_clients.go and
 // call_cost.go measure the clients for Python and TypeScript, and etcd_calls.go the calls of etcd's API.
-// published.go reads the appendix, from
+// everyday.go times the jobs of programs and scripts. published.go reads the appendix, from
 // which summaries.go and chart.go derive the page and the README's table.
 package main
 
@@ -51,7 +51,7 @@ type bench struct {
 	only     only
 	without  only
 	faults   only           // the faults that a fleet goes through
-	rows     *regexp.Regexp // selects rows of the tables growth and etcdcalls; nil: all
+	rows     *regexp.Regexp // selects rows of the tables growth, etcdcalls and those of everyday jobs; nil: all
 	sick     sickOptions
 	peers    bool
 	alone    bool   // without etcd
@@ -82,13 +82,16 @@ func (b *bench) printResult(format string, args ...any) {
 	fmt.Fprintf(b.stdout, format+"\n", args...)
 }
 
-func main() {
-	if len(os.Args) == 3 { // as a server or a fleet, in a process of its own
+// runHelperProcess runs this process as a server or a fleet if its arguments say so, and then exits.
+func runHelperProcess() {
+	if len(os.Args) == 3 {
 		switch os.Args[1] {
 		case carelessCommand:
 			exitWith(runCareless(os.Args[2]))
 		case etcdCommand:
 			exitWith(runEtcd(os.Args[2]))
+		case everydayCommand:
+			exitWith(runWorker(os.Args[2]))
 		case fleetCommand:
 			exitWith(runFleet(os.Args[2]))
 		case lockFleetCommand:
@@ -97,7 +100,10 @@ func main() {
 			exitWith(runResting(os.Args[2]))
 		}
 	}
+}
 
+func main() {
+	runHelperProcess()
 	b := &bench{build: build{name: doozerColumn}, stdout: os.Stdout, progress: os.Stderr, fastest: make(map[use]int)}
 	if redraw := b.parseFlags(); redraw {
 		exitWith(b.publishSummaries())
@@ -132,7 +138,7 @@ func (b *bench) parseFlags() (redraw bool) {
 	flag.Func("only", "the `names` of the tables to measure (default all), or of their parts, as in set,get: "+
 		strings.Join(allParts(), ", "), b.only.Set)
 	flag.Func("without", "the `names` of tables to leave out, as in regions", b.without.Set)
-	flag.Func("rows", "measure only the rows of the tables growth and etcdcalls that match a `regexp`", func(text string) (err error) {
+	flag.Func("rows", "measure only the rows of the tables growth, etcdcalls, everyday, everydayscripts and commands that match a `regexp`", func(text string) (err error) {
 		b.rows, err = regexp.Compile(text)
 		return err
 	})

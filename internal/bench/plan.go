@@ -99,7 +99,7 @@ func (b *bench) plan() []section {
 			{row: "of 5 members", to: 2, least: 0.7},
 			{row: "of 7 members", to: 2, least: 0.5},
 		}},
-	}, b.fleetSections(), []section{
+	}, b.everydaySections(), b.fleetSections(), []section{
 		{fleetLocksSection, nil, !b.hasOld(), "", b.measureFleetLocks, nil},
 		{"memory", nil, false, "memory of a node for", b.measureMemory, nil},
 		{"growth", nil, false, "operation", b.measureGrowth, nil},

@@ -174,19 +174,7 @@ func nextNumber(value []byte) (n int64, err error) {
 }
 
 func doozerCounter(l libraryClient) counter {
-	c := l.(doozerClient)
-	return func(ctx context.Context) (int64, error) {
-		for {
-			value, rev, err := c.Get(ctx, counterFile)
-			n, badValue := nextNumber(value)
-			if err := errors.Join(err, badValue); err != nil {
-				return 0, err
-			}
-			if _, err = c.Set(ctx, counterFile, rev, fmt.Append(nil, n)); !errors.Is(err, client.ErrRevMismatch) {
-				return n, err
-			}
-		}
-	}
+	return func(ctx context.Context) (int64, error) { return l.(doozerClient).increment(ctx, counterFile) }
 }
 
 // doozerRecipe runs one of the manual's programs as the restricted user.
@@ -202,8 +190,8 @@ func (b *bench) doozerRecipes(ctx context.Context, s *system) (runners []recipeR
 	if err != nil {
 		return nil, err
 	}
-	source, library := filepath.Join(clients, "../doc/examples/recipes/queue"), filepath.Join(s.dir, "node_modules/doozer-client")
-	if _, err := scriptCommands(ctx, clients, library, "", ""); err != nil {
+	source := filepath.Join(clients, "../doc/examples/recipes/queue")
+	if err := installTypeScriptClient(ctx, clients, s.dir); err != nil {
 		return nil, err
 	}
 	if err := os.CopyFS(s.dir, os.DirFS(source)); err != nil {
@@ -212,9 +200,6 @@ func (b *bench) doozerRecipes(ctx context.Context, s *system) (runners []recipeR
 	program := filepath.Join(s.dir, "queue")
 	if out, err := exec.CommandContext(ctx, "go", "-C", source, "build", "-o", program).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build the recipe: %w: %s", err, out)
-	}
-	if err := os.WriteFile(filepath.Join(library, "package.json"), []byte(`{"type":"module","main":"index.js"}`), 0o600); err != nil {
-		return nil, err
 	}
 
 	admin, err := s.admin.doozerConfig().Dial(ctx, s.addrs[0])

@@ -134,6 +134,15 @@ func scriptCommands(ctx context.Context, clients, dir, python, typeScript string
 	}, os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600)
 }
 
+// installTypeScriptClient compiles the library from the folder clients, so that programs in dir can import it.
+func installTypeScriptClient(ctx context.Context, clients, dir string) error {
+	library := filepath.Join(dir, "node_modules/doozer-client")
+	if _, err := scriptCommands(ctx, clients, library, "", ""); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(library, "package.json"), []byte(`{"type":"module","main":"index.js"}`), 0o600)
+}
+
 // measureClients measures a program in each language. With -old-clients, the older clients take
 // turns with them in being first.
 func (b *bench) measureClients(ctx context.Context, t *table) error {

@@ -30,6 +30,7 @@ type summary struct {
 // summaries returns those whose page is given.
 func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
+		{b.out, everydaySection, published.everydaySummary},
 		{b.out, secureSection, published.secureSummary},
 		{b.out, valuesSection, published.valuesSummary},
 		{b.out, failoverSection, published.failoverSummary},
@@ -83,6 +84,33 @@ func (p published) valuesSummary() string {
 		text += formatRow(g.row, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
 	return text + p.summaryFooter(valuesSection)
+}
+
+// everydaySummary has the chosen jobs of all three tables, and each job in which etcd is faster.
+func (p published) everydaySummary() string {
+	columns := everydayColumns("", doozerColumn, etcdColumn)
+	ours, theirs, ratio := columns[timeColumn], columns[timeColumn+1], columns[timeColumn+ratioOffset]
+	servers, programs := columns[serversColumn+ratioOffset], columns[programsColumn+ratioOffset]
+	text, footers := formatHeader(secureTitle, ours, theirs, ratio, servers, programs), ""
+	for _, e := range everydayTables() {
+		for _, title := range e.titles {
+			heading := "**" + title + ":** "
+			for _, j := range e.jobs {
+				row := p.findRow(e.name, title, j.row())
+				isBehind := row.number(ratio) < 1
+				if len(row) == 0 || !isBehind && !j.isSummarized {
+					continue
+				}
+				if isBehind {
+					row[ratio] = "**" + row[ratio] + "**"
+				}
+				text += formatRow(heading+j.row(), row[ours], row[theirs], row[ratio], row[servers], row[programs])
+				heading = ""
+			}
+		}
+		footers += p.summaryFooter(e.name)
+	}
+	return text + footers
 }
 
 // doozerLanguages returns Doozer's columns in the table "failover".
@@ -167,6 +195,10 @@ func (p published) headline() string {
 	text := formatHeader("three nodes on one machine, with each system's own client", doozerColumn, etcdColumn) +
 		formatRow("the slowest call in Go when a node is killed (in etcd, the leader), ms",
 			killed.figures(languageColumn(doozerColumn, "Go")), killed.figures(failedLeader))
+	columns := everydayColumns("Go", doozerColumn, etcdColumn)
+	change := p.findRow(everydaySection, columns[0], fleetChangeJob().row())
+	text += formatRow("the time until a change has reached 1,000 watching programs, with TLS, ms",
+		change.figures(columns[timeColumn]), change.figures(columns[timeColumn+1]))
 	for _, r := range []struct{ label, row string }{
 		{"durable writes of 64 bytes per second, 64 concurrent, with TLS", someWritesRow},
 		{"linearizable reads per second, 64 concurrent, with TLS", someReadsRow},
@@ -174,7 +206,7 @@ func (p published) headline() string {
 		row := p.findRow(secureSection, secureTitle, r.row)
 		text += formatRow(r.label, row.figures(doozerColumn), row.figures(etcdColumn))
 	}
-	return text + "\n" + shortSetting(p.setting(failoverSection), p.setting(secureSection)) + "\n"
+	return text + "\n" + shortSetting(p.setting(failoverSection), p.setting(secureSection), p.setting(everydaySection)) + "\n"
 }
 
 // settingParts matches the versions of Doozer and etcd, and the number of cores, in the result of

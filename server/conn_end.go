@@ -55,6 +55,7 @@ func (c *conn) answerOutstanding() {
 	for !c.closed && c.requests.used > c.streams {
 		c.room.Wait()
 	}
+	c.stopStreamsLocked()
 	c.mu.Unlock()
 	c.end()
 	_ = c.pc.Drain() // on an error there is no client left to answer
@@ -81,6 +82,7 @@ func (c *conn) close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	c.jobs = nil
+	c.stopStreamsLocked()
 	c.dropDelayedWritesLocked()
 	c.answerCheckinsLocked()
 	c.room.Broadcast()

@@ -53,13 +53,11 @@ func (f *failoverFields) spread() time.Duration {
 	return f.srv.cfg.Node.Spread()
 }
 
-// enrolForHandOver gives a watch of the nodes' addresses its turn in the node's handover, and returns the
-// function that ends that. It does nothing for other watches.
-func (w *watchStream) enrolForHandOver() (leave func()) {
-	if w.request.Glob.String() != addrGlob {
-		return func() {}
+// enrolForHandOver gives a watch of the nodes' addresses its turn in the node's handover. It does nothing
+// for other watches.
+func (w *watchStream) enrolForHandOver() {
+	if w.request.Glob.String() == addrGlob {
+		w.turn = &moveTurn{conn: w.conn, isDue: make(chan struct{}, 1)}
+		w.srv.limits.HandOver.AddNodeWatch(w.turn)
 	}
-	w.turn = &moveTurn{conn: w.conn, isDue: make(chan struct{}, 1)}
-	w.srv.limits.HandOver.AddNodeWatch(w.turn)
-	return func() { w.srv.limits.HandOver.Remove(w.turn) }
 }

@@ -288,5 +288,6 @@ func (c *conn) lastForJournal(rev int64) int64 {
 // startJournalFeed serves the watch of the node's journal. The store holds the changes that it has yet to send.
 func (w *watchStream) startJournalFeed() error {
 	w.cfg.Store.Hold(max(w.request.From-1, 0))
+	w.isJournals = true
 	return w.start((*watchStream).sendToJournal)
 }

@@ -6,11 +6,14 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 	"github.com/ha/doozer/proto/secure/securetest"
@@ -53,13 +56,15 @@ func TestChargeOfConnection(t *testing.T) {
 	})
 }
 
-// A watch that has sent a burst of changes stays within its charge.
+// A watch that has sent a burst of changes stays within its charge, also while it waits with a goroutine for
+// its client to read.
 func TestChargeOfWatch(t *testing.T) {
 	runOnce(t)
 	const watches, burst = 1000, 50
 	h := start(t, nil)
 	c := dial(t, h)
 	c.expectQuiet()
+	h.node.write(t, set(t, "/big", strings.Repeat("x", 1_000_000)))
 	expectCharge(t, api.WatchBytes, watches, func() {
 		for tag := range int32(watches) {
 			c.send(a(watch).tag(tag + 1).path("/a/*"))
@@ -74,5 +79,12 @@ func TestChargeOfWatch(t *testing.T) {
 			c.recvOK()
 		}
 		c.expectQuiet()
+
+		c.send(times(40, a(get).path("/big"))...)
+		for served := range h.conns() {
+			poll.Until(t, "the client is stalled", func() bool { return served.blocked.Load() == maxWorkers })
+		}
+		h.node.write(t, writes[0])
+		poll.Until(t, "the watches are blocked", func() bool { return runtime.NumGoroutine() > watches })
 	})
 }

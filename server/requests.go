@@ -214,7 +214,8 @@ type request struct {
 	delayed bool // a CHECKIN whose response is delayed
 	verb    proto.Request_Verb
 	next    int32              // the index of the next request in the hash chain or the free list
-	stop    context.CancelFunc // stop ends the request's stream, its search, or the delay of its response. It may be nil.
+	stop    context.CancelFunc // stop ends the request's search, or the delay of its response. It may be nil.
+	running *stream            // the stream that serves the request; may be nil
 	watch   *visible.Changes   // the changes that a WATCH or WAIT follows; may be nil
 
 	// The client has asked for a store.Stamp, the cluster and recent revision that its retryable writes

@@ -157,6 +157,7 @@ type Server struct {
 	live       sync.WaitGroup // counts each connection of Serve until its goroutines have ended
 	private    sync.WaitGroup // counts each connection of ServePrivate until its goroutines have ended
 
+	workers     streamWorkers
 	lockWaiters lockqueue.Waiters
 }
 
@@ -264,7 +265,9 @@ func (s *Server) startConn(nc net.Conn, private bool) {
 	if c.pending {
 		s.limits.AddPending(api.TCP, c)
 	}
-	s.conns[c] = true
+	if s.conns[c] = true; len(s.conns) == 1 {
+		s.workers.keepIdle(true)
+	}
 	c.live.Add(1)
 	go func() {
 		if hello := c.serve(); hello != nil {
@@ -281,7 +284,9 @@ func (s *Server) removeConn(c *conn) {
 	c.who.Release()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.conns, c)
+	if delete(s.conns, c); len(s.conns) == 0 {
+		s.workers.keepIdle(false)
+	}
 	if c.hello == nil {
 		s.removeClientLocked(c)
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"path"
 	"sync/atomic"
 	"time"
@@ -112,20 +111,4 @@ func (h *delayedReads) answer(err error) {
 		}
 	}
 	h.c.pc.Flush()
-}
-
-// isShown reports whether the client may see the change of path at rev now, without waiting for the
-// disks.
-func (c *conn) isShown(path string, rev int64) bool {
-	return c.savesTree.Load() || c.srv.durable.IsShown(path, rev)
-}
-
-// awaitShown waits until the client may see the change of path at rev. In the durable mode, that can
-// require that the change is durable.
-func (c *conn) awaitShown(ctx context.Context, path string, rev int64) error {
-	if c.isShown(path, rev) {
-		return nil
-	}
-	c.pc.Flush()
-	return c.srv.durable.AwaitShown(ctx, path, rev)
 }

@@ -163,7 +163,10 @@ func (c *conn) serveCancel(i int32) error {
 	}
 
 	c.requests.silence(target)
-	c.removeStreamLocked(target) // Free the stream's slot now: its goroutine may end only after the client's next WATCH.
+	c.removeStreamLocked(target) // Free the stream's slot now: it may end only after the client's next WATCH.
+	if s := c.requests.all[target].running; s != nil {
+		s.stop()
+	}
 	if stop := c.requests.all[target].stop; stop != nil {
 		stop()
 	}

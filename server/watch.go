@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
@@ -58,27 +60,30 @@ func (c *conn) serveFollow(i int32) error {
 		return w.startWait()
 	}
 	c.srv.durable.NoteSeen()
-	w.syncsFirst = w.request.From == 0
-	return w.start(func(w *watchStream, ctx context.Context) error {
-		if !w.awaitSend(w.index, &reply{flags: valid, rev: w.request.From - 1}) {
-			return context.Canceled
-		}
-		w.pc.Flush()
-		return w.sendEvents(ctx)
-	})
+	w.syncsFirst, w.tellsStart = w.request.From == 0, true
+	return w.start((*watchStream).sendEvents)
 }
 
-// watchStream serves a WATCH, WAIT or FOLLOW. It is a visible.Receiver.
+// watchStream serves a WATCH, WAIT or FOLLOW. It is a streamTask and a visible.Receiver.
 type watchStream struct {
 	*conn
 	index   int32 // the request's index in conn.requests
+	stream  stream
+	send    func(*watchStream, context.Context) error // sends the available changes: see streamTask.resume
 	request api.WatchRequest
-	watch   *store.Watch
+	watch   *store.Watch     // nil until the watch is open
 	changes *visible.Changes // the watch's changes that the client's permissions let it see
 	sent    int64            // changes sent, but not added to Counts.Events yet
 
+	shown       durable.Waiter // wakes the stream when the client may see the next change
+	awaitsDisks atomic.Bool    // the stream sleeps until shown wakes it, so further changes need not
+
 	syncsFirst bool // the watch begins after a linearizable read of the revision
+	tellsStart bool // the first response says where the watch begins
 	parsed     bool // each change has the fields of an instance
+	isJournals bool // the watch feeds the journal writer, and has a goroutine: see journalWatch
+	hasBegun   bool // begin was called
+	coversAll  bool // the watch counts in conn.watchesAll
 
 	turn *moveTurn // nil unless the client follows the list of nodes with this watch
 }
@@ -107,36 +112,66 @@ func (w *watchStream) startWait() error {
 
 // start serves the stream. A watch with an end revision is opened only after the store has applied that
 // revision. So the stream is complete as soon as the watch has no more changes.
-func (w *watchStream) start(serve func(*watchStream, context.Context) error) error {
-	isLater := w.request.Until > 0 || w.syncsFirst
+func (w *watchStream) start(send func(*watchStream, context.Context) error) error {
 	if !w.request.Who.User().MaySearch(w.request.Glob) {
 		return rights.ErrDenied
 	}
-	if !isLater {
+	s := &w.stream
+	s.conn, s.index, s.task, w.send = w.conn, w.index, w, send
+	if w.request.Until == 0 && !w.syncsFirst {
 		if err := w.open(); err != nil {
 			return err
 		}
 	}
-	err := w.startStream(w.index, func(ctx context.Context) error {
-		if isLater {
-			if err := w.openLater(ctx); err != nil {
-				return err
-			}
-		}
-		defer w.closeWatch()
-		if r := &w.request; r.Until == 0 && !r.OneChange {
-			defer w.enrolForHandOver()()
-			if r.Glob.String() == "/**" {
-				w.watchesAll.Add(1)
-				defer w.watchesAll.Add(-1)
-			}
-		}
-		return serve(w, ctx)
-	})
-	if err != nil && !isLater {
-		w.watch.Close()
+	if err := s.admit(); err != nil {
+		w.cleanUp()
+		return err
 	}
-	return err
+	if !w.request.OneChange || !s.trySleep() { // A WAIT has nothing to do before its watch wakes it.
+		w.srv.workers.add(s)
+	}
+	return nil
+}
+
+// resume implements streamTask.
+func (w *watchStream) resume(ctx context.Context) error {
+	if !w.hasBegun {
+		w.hasBegun = true
+		if err := w.begin(ctx); err != nil {
+			return err
+		}
+	}
+	w.awaitsDisks.Store(false)
+	return w.send(w, ctx)
+}
+
+// begin does the work that precedes the first change.
+func (w *watchStream) begin(ctx context.Context) error {
+	if w.watch == nil {
+		if err := w.openLater(ctx); err != nil {
+			return err
+		}
+	}
+	if r := &w.request; r.Until == 0 && !r.OneChange {
+		w.enrolForHandOver()
+		if w.coversAll = r.Glob.String() == "/**"; w.coversAll {
+			w.watchesAll.Add(1)
+		}
+	}
+	if w.tellsStart {
+		if !w.awaitSend(w.index, &reply{flags: valid, rev: w.request.From - 1}) {
+			return context.Canceled
+		}
+		w.pc.Flush()
+	}
+	return nil
+}
+
+// noteChange wakes the stream because its watch may have changes, or its user has other rules.
+func (w *watchStream) noteChange() {
+	if !w.awaitsDisks.Load() {
+		w.stream.wake()
+	}
 }
 
 // openLater begins the watch once the store has reached its end revision, or is up to date.
@@ -161,6 +196,9 @@ func (w *watchStream) open() error {
 	}
 	w.watch, w.changes = opened.Watch, opened.Changes
 	if w.request.Until == 0 {
+		if !w.isJournals {
+			w.changes.WakeWith(w.noteChange)
+		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.requests.all[w.index].watch = w.changes
@@ -168,9 +206,21 @@ func (w *watchStream) open() error {
 	return nil
 }
 
-// closeWatch ends the watch, whose last changes may be unsent.
-func (w *watchStream) closeWatch() {
-	w.watch.Close()
+// cleanUp implements streamTask. It ends the watch, whose last changes may be unsent.
+func (w *watchStream) cleanUp() {
+	if w.watch == nil {
+		return
+	}
+	if w.coversAll {
+		w.watchesAll.Add(-1)
+	}
+	if w.turn != nil {
+		w.srv.limits.HandOver.Remove(w.turn)
+	}
+	if w.shown.Wake != nil {
+		w.srv.durable.Remove(&w.shown)
+	}
+	w.changes.Close()
 	w.Keep(store.Kept{})
 }
 
@@ -214,12 +264,23 @@ func (w *watchStream) addInstance(r *reply, ev *store.Event) {
 	}
 }
 
-// AwaitShown implements visible.Receiver. It returns io.EOF for a change after the end of the stream.
-func (w *watchStream) AwaitShown(ctx context.Context, ev *store.Event) error {
+// AwaitShown implements visible.Receiver. It returns io.EOF for a change after the end of the stream, and
+// errAsleep for one that has to become durable first.
+func (w *watchStream) AwaitShown(_ context.Context, ev *store.Event) error {
 	if until := w.request.Until; until > 0 && ev.Seqn > until {
 		return io.EOF
 	}
-	return w.awaitShown(ctx, ev.Path, ev.Seqn)
+	if w.savesTree.Load() || w.srv.durable.IsShown(ev.Path, ev.Seqn) {
+		return nil
+	}
+	if w.shown.Wake == nil {
+		w.shown.Wake = w.stream.wake
+	}
+	if !w.srv.durable.WakeWhenShown(&w.shown, ev.Seqn) {
+		return nil
+	}
+	w.awaitsDisks.Store(true)
+	return errAsleep
 }
 
 // AwaitRoom implements visible.Receiver.
@@ -235,9 +296,11 @@ func (w *watchStream) Keep(k store.Kept) { w.memory.Keep(w, k) }
 
 // Flush implements visible.Receiver.
 func (w *watchStream) Flush() error {
-	w.cfg.Counts.Events.Add(w.sent)
-	w.sent = 0
-	w.pc.Flush()
+	if w.sent > 0 {
+		w.cfg.Counts.Events.Add(w.sent)
+		w.sent = 0
+		w.pc.Flush()
+	}
 	return nil
 }
 
@@ -246,7 +309,7 @@ func (w *watchStream) Flush() error {
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	switch {
 	case w.request.Until == 0:
-		return nil, nil
+		return nil, errAsleep
 	case w.watch.Quiet():
 		return nil, io.EOF
 	}

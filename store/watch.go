@@ -19,8 +19,9 @@ type Watch struct {
 	untilRev   int64 // the highest revision of interest; MaxRev if the watch has no end
 	sinceEntry int64 // history entries below this existed when the watch began; notify ignores them
 	ready      chan struct{}
-	taken      []int64 // matching entries that Next is about to return; only Next uses it
-	returnedTo int64   // Next has returned all matches below this entry; only Next uses it
+	wake       atomic.Pointer[func()] // replaces ready: see WakeWith
+	taken      []int64                // matching entries that Next is about to return; only Next uses it
+	returnedTo int64                  // Next has returned all matches below this entry; only Next uses it
 	// crowdedTo is the entry up to which changesOf has given up, because it would have had to read too
 	// many paths or versions. Below it, Next scans the history entry by entry.
 	crowdedTo int64
@@ -123,10 +124,27 @@ func (w *Watch) setError(err error) (before error) {
 // Ready returns a channel that receives when Next may have something to return.
 func (w *Watch) Ready() <-chan struct{} { return w.ready }
 
-func (w *Watch) signalReady() {
+// WakeWith makes the watch call wake instead of signalling Ready, and at once if a signal is waiting. So
+// the reader needs no goroutine while it waits. Any goroutine may call wake, with locks of the store held.
+// It must not block, nor use the store.
+func (w *Watch) WakeWith(wake func()) {
+	w.wake.Store(&wake)
 	select {
-	case w.ready <- struct{}{}:
+	case <-w.ready:
+		wake()
 	default:
+	}
+}
+
+func (w *Watch) signalReady() {
+	if w.wake.Load() == nil {
+		select {
+		case w.ready <- struct{}{}:
+		default:
+		}
+	}
+	if wake := w.wake.Load(); wake != nil { // Load again: WakeWith may have missed the signal above.
+		(*wake)()
 	}
 }
 

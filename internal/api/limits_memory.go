@@ -29,7 +29,8 @@ const (
 
 // ConnBytes is the memory of an idle TCP connection with TLS, and WatchBytes that of a watch without its
 // glob. HTTPBytes is the memory of an HTTP connection while its request waits. All include the stacks of
-// their goroutines. Tests in packages server and web compare them with the heap.
+// their goroutines, which a TCP watch has only while it is busy or blocked. Tests in packages server and web
+// compare them with the heap.
 const (
 	ConnBytes  = 20 << 10
 	WatchBytes = 12 << 10

@@ -29,9 +29,6 @@ type OpenedWatch struct {
 	Watch *store.Watch
 }
 
-// Close ends the watch.
-func (w OpenedWatch) Close() { w.Watch.Close() }
-
 // OpenWatch begins a watch that a client has asked for, at any port.
 //
 // The watch ends with rights.ErrChanged when the set of its files that the user may read changes. Otherwise it

@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -82,10 +83,11 @@ type User struct {
 
 	Rev int64 // the revision of the file
 
-	joined   []*User       // the groups that JoinGroups has found
-	missing  string        // a group that JoinGroups has not found, or ""
-	replaced chan struct{} // closed when this version of the user is replaced
-	pace     *Pace         // throttles the user's searches through hidden files
+	joined       []*User            // the groups that JoinGroups has found
+	missing      string             // a group that JoinGroups has not found, or ""
+	replaced     context.Context    // ends when this version of the user is replaced; nil if it is not in Users
+	markReplaced context.CancelFunc // ends replaced
+	pace         *Pace              // throttles the user's searches through hidden files
 
 	uses [MaxSecrets]*secretUse // the use of each of Secrets, for a user in a table of Users
 }

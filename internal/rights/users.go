@@ -2,6 +2,7 @@ package rights
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -67,9 +68,9 @@ func (t *Users) joinGroups(names []string) (lost []error) {
 		if now.missing != "" {
 			without[now.missing] = append(without[now.missing], name)
 		}
-		now.replaced = make(chan struct{})
+		now.replaced, now.markReplaced = context.WithCancel(context.Background())
 		t.byName[name] = &now
-		close(u.replaced)
+		u.markReplaced()
 	}
 
 	for group, users := range without {
@@ -100,7 +101,7 @@ func (t *Users) readUser(v store.View, name string) error {
 		}
 		pace = old.pace
 		delete(t.byName, name)
-		close(old.replaced)
+		old.markReplaced()
 	}
 	if rev <= 0 {
 		return nil
@@ -114,7 +115,8 @@ func (t *Users) readUser(v store.View, name string) error {
 		pace = newPace(&t.rests)
 	}
 
-	u.Rev, u.replaced, u.pace = rev, make(chan struct{}), pace
+	u.Rev, u.pace = rev, pace
+	u.replaced, u.markReplaced = context.WithCancel(context.Background())
 	u.trackSecrets(old)
 	if t.byName == nil {
 		t.byName = make(map[string]*User)
@@ -296,8 +298,17 @@ func (l *Login) Author(host netip.Addr) string {
 // Replaced returns a channel that is closed when the file of the user has changed, or that of its group.
 // It is nil if the user has no file.
 func (u *User) Replaced() <-chan struct{} {
-	if u == nil {
+	if u == nil || u.replaced == nil {
 		return nil
 	}
-	return u.replaced
+	return u.replaced.Done()
+}
+
+// AfterReplaced calls f in a goroutine of its own once the channel of Replaced is closed, unless stop is
+// called first. stop is nil if the user has no file.
+func (u *User) AfterReplaced(f func()) (stop func() bool) {
+	if u == nil || u.replaced == nil {
+		return nil
+	}
+	return context.AfterFunc(u.replaced, f)
 }

@@ -31,6 +31,19 @@ func (t *Tracker) AwaitShown(ctx context.Context, path string, rev int64) error 
 	return t.AwaitByDefault(ctx, t.LastChange(rev))
 }
 
+// WakeWhenShown is AwaitShown without a goroutine, for a change at rev that IsShown has refused. It
+// returns false if the change may be passed on after all. Otherwise w.Wake is called when that may be so.
+// An earlier wait of w ends.
+func (t *Tracker) WakeWhenShown(w *Waiter, rev int64) (waits bool) {
+	t.Remove(w)
+	w.Rev = t.LastChange(rev)
+	if waits = t.Add(w); waits && !t.ByDefault() { // If the mode ended just before Add, Update has missed w.
+		t.Remove(w)
+		return false
+	}
+	return waits
+}
+
 // FirstChange returns the revision at which a watch "from now on" has to begin, or 0 if it can begin
 // after the applied state. In the durable mode, a local read can show an older state than the applied
 // one. A client that begins a watch and then reads must not miss the changes between these two states.

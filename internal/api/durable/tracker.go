@@ -52,8 +52,8 @@ type Tracker struct {
 	WriteLimit time.Duration
 	ReadLimit  time.Duration // how long a read waits for a durable state that this node can show
 
-	// Awaited, if set, is called whenever a Waiter begins to wait. It must not block, nor change while
-	// there are clients.
+	// Awaited, if set, is called when a Waiter begins to wait, unless its revision is already the lowest
+	// awaited one. It must not block, nor change while there are clients.
 	Awaited func()
 
 	store  *store.Store

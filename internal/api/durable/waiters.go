@@ -18,8 +18,9 @@ type Waiter struct {
 
 // Add makes w wait. It returns false if the revision is durable already. Then Wake is not called.
 func (t *Tracker) Add(w *Waiter) bool {
+	isFirst := t.waiters.lowest.Load() != w.Rev // A thousand watches can wait for one change.
 	waits := t.addWaiter(w)
-	if waits && t.Awaited != nil {
+	if waits && isFirst && t.Awaited != nil {
 		t.Awaited()
 	}
 	return waits

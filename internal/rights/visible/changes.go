@@ -19,6 +19,9 @@ type Changes struct {
 	user  *rights.User // the version of the user whose rules have filtered the latest changes
 	same  *sameRights  // same ends the watch if the user's read rights change. It is nil unless EndWithRights was called.
 
+	wake     func()      // see WakeWith; may be nil
+	unfollow func() bool // keeps the replacement of user from calling wake; may be nil
+
 	partRev int64 // the latest revision from which the client has received a change
 	part    int   // how many changes of partRev the client has received
 	skip    int   // how many changes of partRev the client has from an earlier watch, and Next has yet to drop
@@ -36,6 +39,25 @@ type Changes struct {
 // NewChanges returns the changes of a watch of g that a client may see.
 func NewChanges(w *store.Watch, g store.Glob, who *rights.Login) *Changes {
 	return &Changes{watch: w, glob: g, who: who}
+}
+
+// WakeWith makes the watch call wake whenever Next may have changes or an error, also if that is so
+// already: see store.Watch.WakeWith. The Receiver's Idle must then return an error, and the caller calls
+// Receive again after wake. Call WakeWith before Next, and Close at the end.
+func (c *Changes) WakeWith(wake func()) {
+	c.wake = wake
+	c.watch.WakeWith(wake)
+	if c.takeRules() != nil {
+		wake()
+	}
+}
+
+// Close ends the watch.
+func (c *Changes) Close() {
+	c.watch.Close()
+	if c.unfollow != nil {
+		c.unfollow()
+	}
 }
 
 // SkipReceived makes a resumed watch skip the first n visible changes of revision rev, which the client
@@ -58,10 +80,21 @@ func (c *Changes) Next(buf []store.Event, limit int) ([]store.Event, error) {
 
 // takeRules notes the present version of the user, and returns an error if that ends the watch.
 func (c *Changes) takeRules() error {
-	if c.user = c.who.User(); !c.user.MaySearch(c.glob) {
+	if c.setUser(c.who.User()); !c.user.MaySearch(c.glob) {
 		return rights.ErrDenied
 	}
 	return c.same.check(c.user, c.glob)
+}
+
+// setUser notes a version of the user, whose replacement calls c.wake.
+func (c *Changes) setUser(u *rights.User) {
+	if u != c.user && c.wake != nil {
+		if c.unfollow != nil {
+			c.unfollow()
+		}
+		c.unfollow = u.AfterReplaced(c.wake)
+	}
+	c.user = u
 }
 
 // Replaced returns a channel that is closed when the rules have changed since Next.
@@ -70,11 +103,11 @@ func (c *Changes) Replaced() <-chan struct{} { return c.user.Replaced() }
 // Send has to be called before each change from Next is sent, with the changes that are still unsent. It
 // calls await, which returns once the client may receive the first change, for example when that change
 // is on disk. Send then returns events without the changes that newer rules hide, or an error of Next. The
-// first change in the result counts as received.
+// first change in the result counts as received. With an error of await, the result is the unsent changes.
 func (c *Changes) Send(events []store.Event, await func(first *store.Event) error) ([]store.Event, error) {
 	for len(events) > 0 {
 		if err := await(&events[0]); err != nil {
-			return nil, err
+			return events, err
 		}
 		if c.who.User() != c.user {
 			if err := c.takeRules(); err != nil {

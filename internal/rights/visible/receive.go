@@ -9,7 +9,7 @@ import (
 )
 
 // Receiver is the stream to the client of a watch, over TCP or HTTP. An error of any method ends
-// Receive.
+// Receive. After an error of AwaitShown or Idle, another call of Receive continues at the same change.
 type Receiver interface {
 	// AwaitShown returns when the client may receive a change, for example once the change is on disk.
 	AwaitShown(ctx context.Context, ev *store.Event) error
@@ -34,6 +34,7 @@ func (c *Changes) Receive(ctx context.Context, to Receiver, limit int) (*store.E
 	for {
 		events, err := c.Send(c.pending, await)
 		if err != nil {
+			c.pending = events
 			return nil, err
 		}
 		if len(events) > 0 {

@@ -53,14 +53,15 @@ type expirer struct {
 	watch *store.Watch // watches the files that match glob
 	clock membership.AwakeClock
 
-	grace     *grace        // the grace period, shared with the renewable in the field all
-	sampledAt int64         // the time of the latest sample, by Keeper.Now
-	pause     time.Duration // the planned length of the sleep before the latest check
-	lapse     moment        // when the member lost quorum, by Keeper.Now; unset with quorum
+	grace      *grace        // the grace period, shared with the renewable in the field all
+	sampledAt  int64         // the time of the latest sample, by Keeper.Now
+	pause      time.Duration // the planned length of the sleep before the latest check
+	sawChanges bool          // the latest check has found changes of the watched files
+	lapse      moment        // when the member lost quorum, by Keeper.Now; unset with quorum
 }
 
-// run checks at regular times while anything can expire, and otherwise when a file changes. It ends
-// with ctx.
+// run checks at regular times while anything can expire or files keep changing, and otherwise when a file
+// changes. It ends with ctx.
 func (e *expirer) run(ctx context.Context) {
 	if err := e.readAll(); err != nil {
 		// impossible: a watch that begins now is never too late
@@ -81,11 +82,13 @@ func (e *expirer) run(ctx context.Context) {
 }
 
 // awaitNextCheck waits until the next check. While anything can expire, changes of files do not end the
-// wait, because clients renew all the time.
+// wait, because clients renew all the time. Nor do they after a check that has found changes: each lock
+// writes a link, and a wake-up for each link would delay its write.
 func (e *expirer) awaitNextCheck(ctx context.Context) bool {
-	if e.all.isEmpty() {
+	if e.all.isEmpty() && !e.sawChanges {
 		return wait.ForChange(ctx, e.watch.Ready(), 0)
 	}
+	e.sawChanges = false
 	pause, _ := e.all.pace()
 	e.pause = wait.UntilTick(time.Now(), pause)
 	return wait.Sleep(ctx, e.pause)
@@ -140,6 +143,7 @@ func (e *expirer) catchUp() (sample, error) {
 		if err != nil || len(events) == 0 {
 			return seen, err
 		}
+		e.sawChanges = true
 		e.all.applyEvents(events, seen.now)
 	}
 }

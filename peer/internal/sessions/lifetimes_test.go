@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -179,4 +180,32 @@ func TestNoLifetimes(t *testing.T) {
 func TestLongestLeaseDoesNotOverflow(t *testing.T) {
 	f, now := &limitedFile{lifetime: int64(ctl.MaxSessionLifetime)}, int64(10*ctl.MaxLifetime)
 	assert.T(t, !f.isOver(now, 1, 0, 0, 0) && f.next > now, f)
+}
+
+// The links of locks do not wake a member one by one. It sleeps again when they stop, and still finds the
+// next TTL.
+func TestLinksAreCheckedInBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTree(t)
+		var samples atomic.Int64
+		k := l.keeper(0)
+		k.Now = func() int64 { samples.Add(1); return time.Now().UnixNano() }
+		go k.ExpireFiles(t.Context())
+		for range 1000 {
+			l.put(t, ctl.Links+"/lock/a", "session")
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		busy := samples.Load()
+		assert.T(t, busy < 50, busy)
+		time.Sleep(time.Minute)
+		assert.Equal(t, busy, samples.Load())
+
+		l.put(t, ctl.Links+"/lock/a", "session")
+		synctest.Wait()
+		l.put(t, "/f", "")
+		l.put(t, ctl.Links+"/f", "for 2s")
+		time.Sleep(2*time.Second + 3*checkInterval)
+		assert.T(t, !l.has("/f"))
+	})
 }

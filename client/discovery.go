@@ -101,7 +101,8 @@ func (d *Discovery) Active() []Instance { return d.mirror.Value().activeInstance
 func (d *Discovery) Instances() []Instance { return d.mirror.Value().allInstances() }
 
 // Updates returns the result of Instances, and again after each change, as an iterator. A slow loop
-// gets only the latest list. The iterator ends with an error, as [Mirror.Views] does.
+// gets only the latest list. Each list is a copy of all instances, so a program that only sends requests
+// should use [Discovery.Pick] alone. The iterator ends with an error, as [Mirror.Views] does.
 func (d *Discovery) Updates(ctx context.Context) iter.Seq2[[]Instance, error] {
 	return func(yield func([]Instance, error) bool) {
 		for view, err := range d.mirror.Views(ctx) {

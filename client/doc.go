@@ -257,7 +257,7 @@ package client
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - glob.go, old_nodes.go: what a path stands for, and transactions at nodes of release 1.11.0.
 //   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
-//   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery.go: local caches.
+//   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery*.go: local caches.
 //   - session*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.
 //   - cleanup.go, mistakes.go: releases after the end of a context, and warnings for the caller.

@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/ha/doozer/internal/text/hostport"
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/internal/text/variables"
 	"github.com/ha/doozer/proto"
@@ -37,7 +37,7 @@ const inheritedURI = "DOOZER_INHERITED_URI"
 
 // secretOption matches the secret in an address. inheritedURI lacks it, so that a script can withhold the
 // secret from a program by unsetting uriVariable.
-var secretOption = regexp.MustCompile(`sk=[^&]*`)
+var secretOption = lazy.Regexp(`sk=[^&]*`)
 
 const defaultAddr = "127.0.0.1:" + proto.DefaultPort
 
@@ -167,7 +167,7 @@ func (g Given) fileInVariable() string {
 // hasOwnURI reports whether uriVariable has a value that does not come from a parent doozer process.
 func (g Given) hasOwnURI() bool {
 	uri := g.value(uriVariable)
-	return len(textfile.List(uri)) > 0 && secretOption.ReplaceAllString(uri, "") != g.value(inheritedURI)
+	return len(textfile.List(uri)) > 0 && secretOption().ReplaceAllString(uri, "") != g.value(inheritedURI)
 }
 
 // Environ returns the changes of the environment with which a child process reaches the same cluster with
@@ -192,7 +192,7 @@ func (g Given) Environ(f *File) []string {
 	if f != nil && !f.listsAny(uri) {
 		uri = "" // it is the address of a parent, and the file has won
 	}
-	chosen := secretOption.ReplaceAllString(uri, "")
+	chosen := secretOption().ReplaceAllString(uri, "")
 	if uri == "" {
 		chosen = f.Addr()
 	}

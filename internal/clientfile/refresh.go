@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/internal/text/textfile"
 	"github.com/ha/doozer/proto/secure"
 )
@@ -181,13 +181,13 @@ func Without(list, others []string) (rest []string) {
 	return rest
 }
 
-var certificateBlock = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-#;]*-----END [A-Z0-9 ]+-----\s*`)
+var certificateBlock = lazy.Regexp(`-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-#;]*-----END [A-Z0-9 ]+-----\s*`)
 
 // EditedText returns the text that f was parsed from, with the addresses and CAs that f has now.
 // Secrets, comments and unknown lines stay.
 func (f *File) EditedText() string {
 	var b strings.Builder
-	for _, line := range textfile.Lines(certificateBlock.ReplaceAllString(strings.ReplaceAll(f.text, "\ufeff", ""), "")) {
+	for _, line := range textfile.Lines(certificateBlock().ReplaceAllString(strings.ReplaceAll(f.text, "\ufeff", ""), "")) {
 		switch name, _, _ := strings.Cut(line, "="); strings.TrimSpace(name) {
 		case "nodes":
 			fmt.Fprintln(&b, "nodes =", strings.Join(f.Nodes, ", "))

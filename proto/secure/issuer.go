@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/text/lazy"
 	"github.com/ha/doozer/proto"
 )
 
@@ -147,13 +147,13 @@ func (k *Keys) addHost(host string) error {
 	return nil
 }
 
-var dnsName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+var dnsName = lazy.Regexp(`^[\w-]+(\.[\w-]+)*$`)
 
 // machineHosts returns the names and addresses of this machine, as far as the system tells them.
 func machineHosts() []string {
 	hosts := []string{"localhost", "127.0.0.1", "::1"}
 	name, _ := os.Hostname()
-	if dnsName.MatchString(name) {
+	if dnsName().MatchString(name) {
 		hosts = append(hosts, strings.ToLower(name))
 	}
 

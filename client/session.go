@@ -120,8 +120,10 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 		held:         make(map[*Lock]struct{}),
 	}
 
+	from, created := s.cluster, int64(0)
 	for round := 1; ; round++ {
-		err := s.create(ctx)
+		var err error
+		created, err = s.create(ctx)
 		if err == nil && (persistent || s.age().until(reconnect.LostAfter) > 0) {
 			break
 		}
@@ -137,7 +139,7 @@ func (c *Client) newSession(ctx context.Context, persistent bool) (*Session, err
 	s.guard = time.AfterFunc(reconnect.Never, s.guardAge)
 	s.guardAge()
 	s.startBackground(s.keepRenewing)
-	s.startBackground(s.watchSessionFile)
+	s.startBackground(func() { s.watchSessionFile(from, created) })
 	return s, nil
 }
 

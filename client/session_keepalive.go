@@ -136,15 +136,14 @@ func (s *Session) renew(ctx context.Context, ask askFunc) error {
 	}
 }
 
-// create creates the session. It fails while the cluster is still deleting the files of an ended session
-// with the same name.
-func (s *Session) create(ctx context.Context) (err error) {
+// create creates the session, and returns the revision of that write. It fails while the cluster is still
+// deleting the files of an ended session with the same name.
+func (s *Session) create(ctx context.Context) (rev int64, err error) {
 	if s.lease, s.leaseRev, err = s.readLease(ctx, s.client.conns.Ask); err != nil {
-		return err
+		return 0, err
 	}
 	steps := s.checkinSteps(ctl.Ended+"/"+s.name, Missing, s.lease, s.leaseRev)
-	_, err = s.client.Commit(WithHolder(ctx, holderSelf), &Txn{steps: steps})
-	return err
+	return s.client.Commit(WithHolder(ctx, holderSelf), &Txn{steps: steps})
 }
 
 // leaseStep is the index of the step in checkinSteps that fails if /ctl/lease has changed.
@@ -176,11 +175,17 @@ func (s *Session) readLease(ctx context.Context, ask askFunc) (lease time.Durati
 	return ctl.OwnLease(s.own, r.Rev, planned.Rev), r.Rev, planned.Err
 }
 
-// watchSessionFile ends the session when its file is deleted.
-func (s *Session) watchSessionFile() {
-	for round := 0; retry.Sleep(s.ctx, retry.Backoff(round, time.Second)); round++ {
+// watchSessionFile ends the session when its file is deleted. The file was created at a revision of a cluster.
+func (s *Session) watchSessionFile(from *conn.Cluster, created int64) {
+	for round, isNew := 0, true; retry.Sleep(s.ctx, retry.Backoff(round, time.Second)); round, isNew = round+1, false {
 		begun := time.Now()
-		if s.awaitDeletion() == nil {
+		var err error
+		if isNew {
+			err = s.awaitDeletionAfter(from, created)
+		} else {
+			err = s.awaitDeletion()
+		}
+		if err == nil {
 			s.stop(ErrSessionLost)
 		}
 		if time.Since(begun) > retry.StableAfter {
@@ -189,16 +194,21 @@ func (s *Session) watchSessionFile() {
 	}
 }
 
-// awaitDeletion returns nil when the session's file is deleted. A watch of that file would get an event
-// for each renewal. So awaitDeletion watches the file below ctl.Ended that a node creates together with
-// the deletion.
+// awaitDeletion returns nil when the session's file is missing.
 func (s *Session) awaitDeletion() error {
 	v, err := s.client.readFiles(s.ctx, selection{glob: s.filePath()})
 	if err != nil || v.Len() == 0 {
 		return err
 	}
-	note := &conn.WatchCursor{Glob: ctl.Ended + "/" + s.name, From: v.rev + 1, NoMove: true}
-	w, err := s.client.newWatch(s.ctx, v.cluster, note)
+	return s.awaitDeletionAfter(v.cluster, v.rev)
+}
+
+// awaitDeletionAfter returns nil when the session's file is deleted after a revision at which it existed. A
+// watch of that file would get an event for each renewal. So it watches the file below ctl.Ended that a node
+// creates together with the deletion.
+func (s *Session) awaitDeletionAfter(from *conn.Cluster, rev int64) error {
+	note := &conn.WatchCursor{Glob: ctl.Ended + "/" + s.name, From: rev + 1, NoMove: true}
+	w, err := s.client.newWatch(s.ctx, from, note)
 	if err != nil {
 		return err
 	}

@@ -175,7 +175,7 @@ func TestSessionReceivesNoRenewals(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		assert.Equal(t, nil, s.Err())
 		c.Close()
-		assert.Equal(t, 1, strings.Count(received.String(), s.filePath()), "it reads its file once")
+		assert.Equal(t, 0, strings.Count(received.String(), s.filePath()))
 	})
 }
 

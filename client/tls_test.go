@@ -1,11 +1,15 @@
 package client
 
 import (
+	"context"
 	"errors"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/bmizerany/assert"
+	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/secure"
@@ -71,5 +75,27 @@ func TestTLSErrors(t *testing.T) {
 			safe.Started.Addr)
 		assert.T(t, errors.Is(err, ErrUnreachable), err)
 		noneLeft(t)
+	})
+}
+
+// A start takes five writes: two for TLS, the login, the questions about the cluster, and the watch of its nodes.
+func TestStartSendsRequestsTogether(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const secret = "a-secret-of-the-whole-cluster"
+		ca := securetest.New(t, "ca")
+		cfg := configWithTLS(t, ca, "ours")
+		var err error
+		cfg.Secrets, err = access.New(secret, "")
+		assert.Equal(t, nil, err)
+		addr := startNode(t, cfg).Started.Addr
+
+		var counter writeCounter
+		dial := func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
+			counter.Conn, err = virtual.Dialer(t)(ctx, network, addr)
+			return &counter, err
+		}
+		dialClient(t, Config{TLS: Files{CA: ca.File()}, Secret: secret, DialContext: dial}, addr)
+		synctest.Wait()
+		assert.Equal(t, int32(5), counter.writes.Load())
 	})
 }

@@ -161,10 +161,18 @@ func (cm *Manager) QueueCall(ctx context.Context, cn *Conn, cl *Call) {
 	if cl.checkCluster(cm.clusterOf(&cl.Request, cn), cn.Cluster) != nil {
 		return
 	}
-	cl.hedges, cl.heldOn, cl.queuedWith = !cm.cfg.Pinned, cn, cn.login.Load()
-	if _, err := cn.sendRequest(ctx, &cl.Request, cl, false); err == nil {
-		cl.queuedOn = cn
+	cl.hedges = !cm.cfg.Pinned
+	cn.queueCall(ctx, cl)
+}
+
+// queueCall queues a call without writing it, and returns it. The caller must flush c, and then pass the call
+// to roundTrip, which also reports why c has not taken it.
+func (c *Conn) queueCall(ctx context.Context, cl *Call) *Call {
+	cl.heldOn, cl.queuedWith = c, c.login.Load()
+	if _, err := c.sendRequest(ctx, &cl.Request, cl, false); err == nil {
+		cl.queuedOn = c
 	}
+	return cl
 }
 
 // findOtherNode is moveForCall, limited to Config.GiveUp since the call began. After that it

@@ -146,10 +146,9 @@ func raiseTo(highest *atomic.Int64, rev int64) {
 // reached it.
 func (c *Cluster) IsPast(rev int64) bool { return rev <= c.past && rev > c.seen.Load() }
 
-// readClusterID asks the node for the id of its cluster. It returns an error only if the node does not
-// serve clients yet.
-func (c *Conn) readClusterID(ctx context.Context) error {
-	r := c.readLocal(ctx, ctl.ID)
+// noteClusterID takes the id of the node's cluster from a read of ctl.ID. It returns an error only if the node
+// does not serve clients yet.
+func (c *Conn) noteClusterID(r Reply) error {
 	if r.Err == nil && r.Rev > 0 {
 		c.Cluster.setID(string(r.Value), r.Rev)
 	}
@@ -159,10 +158,9 @@ func (c *Conn) readClusterID(ctx context.Context) error {
 	return nil
 }
 
-// readLine reads ctl.Line, which lists the forks (such as forced quorums) that lead to the node's
-// cluster. It returns an error only if the node does not answer.
-func (c *Conn) readLine(ctx context.Context) error {
-	r := c.readLocal(ctx, ctl.Line)
+// noteLine takes a read of ctl.Line, which lists the forks (such as forced quorums) that lead to the node's
+// cluster. It returns an error only if the node has not answered.
+func (c *Conn) noteLine(r Reply) error {
 	if r.Err != nil && !IsAnswer(r.Err) {
 		return r.Err
 	}
@@ -184,7 +182,7 @@ func (c *Conn) readHistory(ctx context.Context) error {
 		files[path] = r
 		asking.Go(func() { *r = c.readLocal(ctx, path) })
 	}
-	err := c.readLine(ctx)
+	err := c.noteLine(c.readLocal(ctx, ctl.Line))
 	asking.Wait()
 	if err != nil {
 		return err

@@ -72,6 +72,10 @@ type Conn struct {
 	WrongUpTo int64 // if not 0, a journal that ends at or before this revision is wrong: see Client.JournalWrongUpTo
 	Discards  int64 // not 0 if the node has given up the journal's tree: see Client.JournalDiscards
 
+	// listedRev is the revision of the client's list of nodes, if that is from this connection's handshake.
+	// Otherwise, and once followNodes has taken it, it is 0.
+	listedRev atomic.Int64
+
 	hint        atomic.Int64 // the period in ms over which clients should spread reconnects, plus 1; 0 after takeHint
 	spreadMs    atomic.Int32 // the period over which the node's clients should spread reconnects; takeHint keeps it
 	late        atomic.Bool  // some calls are late

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +27,8 @@ type dialer struct {
 	isOver func(*Conn) bool // whether a connection leads to a predecessor of the client's cluster
 	wake   chan<- struct{}  // wakes the linkLoop when a connection's state changes
 
+	hasConnected func() bool // see Manager.HasConnected
+
 	secrets *secretSources
 	secret  atomic.Pointer[string] // presented with ACCESS; "": none
 	cluster atomic.Pointer[string] // the name of the client's cluster; nil: not known yet
@@ -37,6 +38,7 @@ type dialer struct {
 type clusterFacts struct {
 	name  string            // the cluster's name; "" if it could not be read
 	nodes map[string]string // the addresses of its nodes, by id; nil if known already, or unreadable
+	rev   int64             // nodes is from this revision or a later one
 
 	latency time.Duration // the round-trip time of the request for the name
 }
@@ -117,9 +119,9 @@ func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *Con
 	return cn, nil
 }
 
-// askNodeID makes the first request of a connection.
-func (d *dialer) askNodeID(ctx context.Context, cn *Conn) error {
-	r := cn.roundTrip(ctx, selfCall(d.cfg.Journal))
+// askNodeID makes self, the first request of a connection.
+func (d *dialer) askNodeID(ctx context.Context, cn *Conn, self *Call) error {
+	r := cn.roundTrip(ctx, self)
 	if r.Err != nil && !IsAnswer(r.Err) {
 		return fmt.Errorf("%w (is that a doozerd?)", orCause(ctx, cn.wrapError(r.Err)))
 	}
@@ -139,17 +141,32 @@ func (d *dialer) handshake(ctx context.Context, cn *Conn, identified func()) (cl
 	cn.mu.Lock()
 	cn.Cluster = new(Cluster)
 	cn.mu.Unlock()
-	if err := d.askNodeID(ctx, cn); err != nil {
+	self, secret := selfCall(d.cfg.Journal), d.secret.Load()
+	logsInAtOnce := d.mayLogInAtOnce()
+	var refused error
+	if logsInAtOnce {
+		cn.queueCall(ctx, self)
+		refused = d.logIn(ctx, cn, *secret)
+		cn.Flush() // there may have been no secret to send
+	}
+	if err := d.askNodeID(ctx, cn, self); err != nil {
 		return clusterFacts{}, nil, err
 	}
 	identified()
 
-	secret := d.secret.Load()
-	if err := d.logIn(ctx, cn, *secret); err != nil {
-		return clusterFacts{}, nil, secretError{err, secret}
+	if !logsInAtOnce {
+		secret = d.secret.Load()
+		refused = d.logIn(ctx, cn, *secret)
+	}
+	if refused == nil {
+		refused = d.checkAdmitted(ctx, cn)
+	}
+	if refused != nil {
+		return clusterFacts{}, nil, secretError{refused, secret}
 	}
 
-	proof := d.askForProof(cn) // sent before the questions below, which saves a round trip
+	// The questions wait for the login, because the node would log each as a refusal after a wrong secret.
+	proof := d.queueProof(cn)
 	if d.cfg.Pinned {
 		return clusterFacts{}, proof, nil
 	}
@@ -157,45 +174,51 @@ func (d *dialer) handshake(ctx context.Context, cn *Conn, identified func()) (cl
 	return about, proof, err
 }
 
-// logIn presents the secret, and calls Config.Admit.
+// mayLogInAtOnce reports whether a handshake sends the secret without waiting for the node's id, which saves
+// a round trip. That takes TLS: without it, only the first answer shows that the other end is a node, and
+// accepts a plain connection. A journal's writer and a client that moves may refuse a node by that answer.
+func (d *dialer) mayLogInAtOnce() bool {
+	return d.cfg.TLS != (secure.Files{}) && d.cfg.Journal == "" && !d.hasConnected()
+}
+
+// logIn presents the secret, if there is one.
 func (d *dialer) logIn(ctx context.Context, cn *Conn, secret string) error {
-	if secret != "" {
-		if err := d.presentSecret(ctx, cn, secret); err != nil {
-			if err = CallError(proto.Request_ACCESS, "", err); errors.Is(err, errs.Permission) {
-				d.cfg.SecretRefused(err)
-			}
-			return err
-		}
+	if secret == "" {
+		return nil
 	}
-	return d.checkAdmitted(ctx, cn)
+	err := d.presentSecret(ctx, cn, secret)
+	if err == nil {
+		return nil
+	}
+	if err = CallError(proto.Request_ACCESS, "", err); errors.Is(err, errs.Permission) {
+		d.cfg.SecretRefused(err)
+	}
+	return err
 }
 
 // askAboutCluster asks a node about its cluster, and refuses it if the cluster has another name
 // than the client's: another cluster may use an old address by now. If the name cannot be read, the
-// node is accepted. All questions are sent at once.
+// node is accepted. The questions are sent in one write, except those about the cluster's history.
 func (d *dialer) askAboutCluster(ctx context.Context, cn *Conn) (about clusterFacts, _ error) {
-	var asking sync.WaitGroup
-	var unknown error // why the cluster's id or history could not be read
-	asking.Go(func() {
-		unknown = cn.readClusterID(ctx)
-		if !d.isOurs(cn) || unknown == nil && d.cfg.OneCluster {
-			unknown = cn.readHistory(ctx)
-		}
-	})
-
+	name, id := cn.queueLocalRead(ctx, ctl.Name), cn.queueLocalRead(ctx, ctl.ID)
+	var line *Call
+	var list *nodeList
 	if !d.nodes.isListed() {
-		asking.Go(func() { _ = cn.readLine(ctx) }) // a node that does not answer fails the other questions
-		asking.Go(func() {
-			if found, err := cn.listNodes(ctx); err == nil {
-				about.nodes = found
-			}
-		})
+		line, list = cn.queueLocalRead(ctx, ctl.Line), cn.queueNodeList(ctx)
 	}
-
 	asked := time.Now()
-	r := cn.readLocal(ctx, ctl.Name)
+	cn.Flush()
+
+	r := cn.roundTrip(ctx, name)
 	about.latency = time.Since(asked)
-	asking.Wait()
+	unknown := cn.noteClusterID(cn.roundTrip(ctx, id)) // why the cluster's id or history could not be read
+	if list != nil {                                   // a node that does not answer these fails the other questions too
+		_ = cn.noteLine(cn.roundTrip(ctx, line))
+		about.nodes, about.rev, _ = list.await(ctx)
+	}
+	if !d.isOurs(cn) || unknown == nil && d.cfg.OneCluster {
+		unknown = cn.readHistory(ctx)
+	}
 	switch {
 	case r.Err == nil:
 		about.name = string(r.Value)
@@ -226,14 +249,16 @@ func (d *dialer) askAgainAboutCluster(ctx context.Context, cn *Conn) {
 		return
 	}
 	if about, err := d.askAboutCluster(ctx, cn); err == nil {
-		d.noteCluster(about)
+		d.noteCluster(cn, about)
 	}
 }
 
-// noteCluster notes what the client's node has said about its cluster.
-func (d *dialer) noteCluster(about clusterFacts) {
+// noteCluster notes what the client's node has said about its cluster on cn.
+func (d *dialer) noteCluster(cn *Conn, about clusterFacts) {
 	d.setCluster(about.name)
-	d.nodes.setFirstList(about.nodes)
+	if d.nodes.setFirstList(about.nodes) && about.name != "" {
+		cn.listedRev.Store(about.rev)
+	}
 }
 
 // setCluster sets the name of the client's cluster. The first name stands.
@@ -275,4 +300,9 @@ func (c *Conn) wrapError(err error) error { return fmt.Errorf("%s: %w", c.addr, 
 // need (see writeID), so that a connection has one after its handshake.
 func (c *Conn) readLocal(ctx context.Context, path string) Reply {
 	return c.roundTrip(ctx, LocalGet(path).askForStamp())
+}
+
+// queueLocalRead queues the request of readLocal: see queueCall.
+func (c *Conn) queueLocalRead(ctx context.Context, path string) *Call {
+	return c.queueCall(ctx, LocalGet(path).askForStamp())
 }

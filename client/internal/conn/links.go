@@ -418,7 +418,7 @@ func (lp *linkLoop) useLink(use reconnect.Use) {
 	l.cancel()
 	clear(lp.failures)
 	lp.move = new(move)
-	lp.dialer.noteCluster(l.about)
+	lp.dialer.noteCluster(l.conn, l.about)
 	old := lp.current.Load()
 	if old != nil && old.Problem() == nil {
 		lp.cfg.Log.Info("leaving", "addr", old.addr, "why", use.Why.String())

@@ -70,6 +70,7 @@ func newManager(cfg Config) *Manager {
 	}
 	cm.ctx, cm.stop = context.WithCancel(context.Background())
 	cm.dialer = &dialer{cfg: cfg, nodes: cm.nodes, isOurs: cm.isOurs, isOver: cm.isOver, wake: cm.wake}
+	cm.dialer.hasConnected = cm.HasConnected
 	cm.dialer.secrets = &secretSources{secretFile: cfg.SecretFile, warn: cfg.Warn}
 	cm.dialer.secret.Store(&cfg.Secret)
 	return cm

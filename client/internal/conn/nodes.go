@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -58,13 +59,15 @@ func (n *nodes) isListed() bool {
 }
 
 // setFirstList sets the addresses that a node returned when the client connected, unless there are
-// newer ones.
-func (n *nodes) setFirstList(found map[string]string) {
+// newer ones. It reports whether it has set them.
+func (n *nodes) setFirstList(found map[string]string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.listed && found != nil {
-		n.found, n.listed, n.reported = found, true, false
+	if n.listed || found == nil {
+		return false
 	}
+	n.found, n.listed, n.reported = found, true, false
+	return true
 }
 
 // setGiven replaces the addresses from the caller, the client file or a name service.
@@ -185,28 +188,43 @@ func (cm *Manager) findNodes(ctx context.Context) {
 	}
 }
 
-// followNodes reads the list of nodes and follows its changes. A node that lags behind is good
-// enough.
-func (cm *Manager) followNodes(ctx context.Context) error {
+// updateNodes ensures that the client has a recent list of nodes, and returns its cluster and revision. A
+// node that lags behind is good enough.
+func (cm *Manager) updateNodes(ctx context.Context) (from *Cluster, rev int64, err error) {
+	cn := cm.current.Load()
+	if cn.isStandIn() {
+		if cn, err = cm.nextConn(ctx, cn, true); err != nil {
+			return nil, 0, err
+		}
+	}
+	if rev := cn.listedRev.Swap(0); rev > 0 {
+		return cn.Cluster, rev, nil
+	}
+
 	// Read the cluster's name again: the client may have lacked permission during the handshake.
 	name, err := cm.Do(ctx, LocalGet(ctl.Name))
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
 	cm.dialer.setCluster(string(name.Value))
 
-	cn := cm.current.Load()
-	now := cn.roundTrip(ctx, localCall(proto.Request_REV))
-	if now.Err != nil {
-		return now.Err
+	cn = cm.current.Load()
+	list := cn.queueNodeList(ctx)
+	cn.Flush()
+	found, rev, err := list.await(ctx)
+	if err == nil {
+		cm.nodes.replaceFound(found)
 	}
-	found, err := cn.listNodes(ctx) // the list is from revision now.rev or later
+	return cn.Cluster, rev, err
+}
+
+// followNodes updates the list of nodes, and follows its changes.
+func (cm *Manager) followNodes(ctx context.Context) error {
+	from, rev, err := cm.updateNodes(ctx)
 	if err != nil {
 		return err
 	}
-	cm.nodes.replaceFound(found)
-
-	w, err := cm.NewStream(ctx, cn.Cluster, &WatchCursor{Glob: addrGlob, From: now.Rev + 1, NoMove: true})
+	w, err := cm.NewStream(ctx, from, &WatchCursor{Glob: addrGlob, From: rev + 1, NoMove: true})
 	if err != nil {
 		return err
 	}
@@ -236,31 +254,43 @@ func (cm *Manager) usesLeavingNode(ctx context.Context, id string) bool {
 	return r.Err == nil && r.Rev > 0
 }
 
-// listNodes asks a node for the addresses of all nodes, by id.
-func (c *Conn) listNodes(ctx context.Context) (found map[string]string, err error) {
+// nodeList is a request for the addresses of all nodes, and collects its answers.
+type nodeList struct {
+	conn  *Conn
+	now   *Call // asks for the node's revision before the list
+	tag   int32
+	found map[string]string
+	end   chan error // cap 1: receives the result after the last answer
+}
+
+// queueNodeList queues the requests for the list of nodes. The caller must flush c, and then call await.
+func (c *Conn) queueNodeList(ctx context.Context) *nodeList {
+	l := &nodeList{conn: c, found: make(map[string]string), end: make(chan error, 1)}
+	l.now = c.queueCall(ctx, localCall(proto.Request_REV))
 	q := &localCall(proto.Request_WALK).Request
 	q.SetPath(addrGlob)
 	q.SetOffset(0)
-	q.Limit = MaxNodes
-	l := &nodeList{found: make(map[string]string), end: make(chan error, 1)}
-	tag, err := c.sendRequest(ctx, q, l, true)
-	if err != nil {
-		return nil, err
+	q.Limit, q.heldOn = MaxNodes, c
+	var err error
+	if l.tag, err = c.sendRequest(ctx, q, l, true); err != nil {
+		l.end <- err
 	}
-
-	select {
-	case err = <-l.end:
-		return l.found, err
-	case <-ctx.Done():
-		c.cancelRequest(tag, l)
-		return nil, ctx.Err()
-	}
+	return l
 }
 
-// nodeList collects the answers for listNodes.
-type nodeList struct {
-	found map[string]string
-	end   chan error // cap 1: receives the result after the last answer
+// await returns the addresses by id. They are from revision rev or a later one.
+func (l *nodeList) await(ctx context.Context) (found map[string]string, rev int64, err error) {
+	now := l.conn.roundTripOnce(ctx, l.now) // a repetition could name a revision after that of the list
+	select {
+	case err = <-l.end:
+	case <-ctx.Done():
+		l.conn.cancelRequest(l.tag, l)
+		err = ctx.Err()
+	}
+	if err = cmp.Or(err, now.Err); err != nil {
+		return nil, 0, err
+	}
+	return l.found, now.Rev, nil
 }
 
 // takeReply implements sink.

@@ -14,9 +14,9 @@ type quorumProof struct {
 	result chan bool // receives whether the node has quorum; capacity 1
 }
 
-// askForProof sends a linearizable read to check that the node has quorum. For a Pinned client it sends
-// nothing, and reports success.
-func (d *dialer) askForProof(cn *Conn) *quorumProof {
+// queueProof queues a linearizable read to check that the node has quorum. The caller must flush cn. For a
+// Pinned client it queues nothing, and reports success.
+func (d *dialer) queueProof(cn *Conn) *quorumProof {
 	p := &quorumProof{cn, make(chan bool, 1)}
 	if d.cfg.Pinned {
 		p.result <- true
@@ -25,7 +25,9 @@ func (d *dialer) askForProof(cn *Conn) *quorumProof {
 	// Assume no quorum until the answer arrives. Without keepalive checks the flag might never be
 	// cleared, so it stays false then.
 	cn.cutOff.Store(d.cfg.Keepalive > 0)
-	cn.postRequest(&NewCall(proto.Request_REV).Request, p)
+	cn.mu.Lock()
+	defer cn.mu.Unlock()
+	cn.queueRequest(&NewCall(proto.Request_REV).Request, p)
 	return p
 }
 

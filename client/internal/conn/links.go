@@ -9,11 +9,14 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/ha/doozer/client/internal/reconnect"
 	"github.com/ha/doozer/internal/clientlog"
 	"github.com/ha/doozer/internal/sys/lookup"
+	"github.com/ha/doozer/internal/sys/socket"
 	"github.com/ha/doozer/proto"
 )
 
@@ -53,6 +56,8 @@ type link struct {
 	about clusterFacts
 	sick  bool // the value of Conn.sick last reported to the state machine
 	late  bool // the value of Conn.late last reported to the state machine
+
+	socket atomic.Pointer[syscall.RawConn] // the latest socket of a dial at the client's start, or nil
 }
 
 func newLinkLoop(cm *Manager, startWithin time.Duration) *linkLoop {
@@ -143,6 +148,9 @@ func (lp *linkLoop) handleNext(ctx context.Context) bool {
 // the event, it passes on changed addresses and the node's latest reconnect hint (the period over which
 // its clients should spread their reconnects).
 func (lp *linkLoop) step(e reconnect.Event) {
+	if lp.machine.State() == reconnect.Starting && time.Since(lp.epoch) >= lp.machine.Deadline() {
+		lp.reportActivity()
+	}
 	if addrs, changed := lp.nodes.takeAddresses(); changed {
 		known := slices.AppendSeq(slices.Clone(addrs.Given), maps.Values(addrs.Found))
 		maps.DeleteFunc(lp.failures, func(addr string, _ error) bool { return !slices.Contains(known, addr) })
@@ -159,6 +167,23 @@ func (lp *linkLoop) step(e reconnect.Event) {
 	if at := lp.machine.Deadline(); at != reconnect.Never {
 		lp.timer.Reset(at - time.Since(lp.epoch))
 		lp.due = lp.timer.C
+	}
+}
+
+// reportActivity asks the kernel about the attempts of a starting client, and tells the state machine about the
+// one that was active last. A program is often busy while it starts, and must not take its own delay for the
+// silence of a node.
+func (lp *linkLoop) reportActivity() {
+	latest := reconnect.Active{Ago: reconnect.Never}
+	for _, l := range lp.links {
+		if rc := l.socket.Load(); rc != nil {
+			if quiet, ok := socket.QuietFor(*rc); ok && quiet < latest.Ago {
+				latest = reconnect.Active{Link: l.id, Ago: quiet}
+			}
+		}
+	}
+	if latest.Link != 0 {
+		lp.apply(latest)
 	}
 }
 
@@ -332,6 +357,9 @@ func (lp *linkLoop) connectLink(to reconnect.Connect) {
 	l.ctx, l.cancel = context.WithCancel(lp.dialing)
 	if to.Shared {
 		l.ctx = lookup.WithRotation(l.ctx, &lp.rotation)
+	}
+	if !lp.HasConnected() {
+		l.ctx = lookup.WithSockets(l.ctx, func(rc syscall.RawConn) { l.socket.Store(&rc) })
 	}
 	lp.links = append(lp.links, l)
 	lp.running.Go(func() {

@@ -26,7 +26,8 @@
 //     times out, after at most [AttemptLimit]. A node that cannot serve yet is asked again on the same
 //     connection. A late call stays open, and is repeated at another node.
 //  3. A search widens slowly. A refusal leads to the next node at once, and silence after a delay.
-//     Failed rounds back off. The node's hint about its crowd scales the delays, in paceFor.
+//     Failed rounds back off. The node's hint about its crowd scales the delays, in paceFor. A client
+//     that starts has no hint, and scales them by how slow its handshake is: see start.go.
 //  4. One search serves every [Reason]. A reason only sets how urgent the search is, how many rounds it
 //     has, and which nodes fit. Distance is measured by TCP's handshake alone.
 //
@@ -41,6 +42,7 @@
 //	machine.go    the states, and the effect of each event
 //	search.go     the reasons, the rounds of a search, and the choice of the winner
 //	survey.go     the choice of the next address, by near_rule.go
+//	start.go      how long a starting client waits for a busy node
 //	addresses.go  the known addresses, and their order
 //	redial.go     further connections to an address that several nodes share
 //	urgent.go     such connections for a renewal whose lease is running out

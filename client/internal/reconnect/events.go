@@ -30,6 +30,13 @@ type (
 		Distance time.Duration
 	}
 
+	// Active says when the kernel last saw data on an attempt of a starting client. It precedes an event that
+	// comes at or after [Machine.Deadline], and is optional.
+	Active struct {
+		Link LinkID
+		Ago  time.Duration // 0 if the next step is the client's, such as noticing that TCP has connected
+	}
+
 	// Identified says which node has given the first answer of a handshake.
 	Identified struct {
 		Link LinkID

@@ -255,6 +255,7 @@ func (e Identified) applyTo(m *Machine) {
 		return
 	}
 	l.heard = true
+	m.extendStart(l, m.now)
 	if e.Node == m.current.admitted.Node && !why.fitsOwnNode() {
 		m.dropLink(l) // Drop the link before the login, after which the node would count this client twice.
 	}
@@ -272,6 +273,7 @@ func (e Admitted) applyTo(m *Machine) {
 		return
 	}
 	l.admitted, l.heard = e, true
+	m.extendStart(l, m.now)
 	if e.Node != m.current.admitted.Node && m.book.isListed(l.addr) {
 		m.search.skipsRedials = true
 	}

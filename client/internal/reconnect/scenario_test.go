@@ -195,6 +195,8 @@ func (p *player) parseLinkEvent(verb, name string) Event {
 	switch verb {
 	case "connected":
 		return Connected{id, p.takeTime("", 0)}
+	case "active":
+		return Active{id, p.takeTime("", 0)}
 	case "not-ready":
 		return NotReady{id}
 	case "identified":

@@ -10,6 +10,8 @@ type survey struct {
 	addrs  []string
 	probes []*link // the probes begun so far; probes[i] dials addrs[i]
 	begun  Time
+	// heldUntil delays further probes, because the first one has connected, and its Connected is about to come.
+	heldUntil Time
 }
 
 func (m *Machine) beginSurvey(addrs []string) {
@@ -51,7 +53,8 @@ func (m *Machine) beginAttempt(addr string) *link {
 func (m *Machine) stepSurvey() bool {
 	s, v := &m.search, &m.search.survey
 	s.at = v.begun + m.pace.headStart
-	if m.now < s.at && v.probes[0].phase == connecting {
+	if until := max(s.at, v.heldUntil); m.now < until && v.probes[0].phase == connecting {
+		s.at = until
 		return false
 	}
 	probes := make([]probe, len(v.probes))
@@ -94,6 +97,7 @@ func (m *Machine) tryWinner(winner *link) {
 	m.endSurvey()
 	s.stage, s.latest = waiting, winner
 	s.at = m.now + m.limitDelay(Stagger+m.jitter(m.pace.patience))
+	m.extendStart(winner, m.now)
 }
 
 // endSurvey ends the comparison of distances, and closes its TCP connections except those that have

@@ -29,6 +29,11 @@ const (
 	avoidFor     = 10 * time.Second      // a node that has failed comes last for this time
 	StableAfter  = 5 * time.Second       // a connection that has lasted this long resets the backoff
 
+	// maxStartWait replaces Stagger at a start whose steps are slow: see extendStart. It is below fallbackWait,
+	// so that the client tries another node before it accepts one that has not shown its quorum.
+	maxStartWait    = 3 * Stagger
+	startRoundTrips = 4 // TCP, TLS, the login, and the questions about the cluster
+
 	// Moves from a node that works.
 	moveWait  = 2 * time.Second  // how long a refused call waits for a better node
 	FirstStay = time.Second      // the first pause between moves from working nodes

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -44,6 +45,22 @@ func (r *Resolver) Dial(ctx context.Context, network, addr string) (net.Conn, er
 		err = fmt.Errorf("%w (dialed the last known address, because the lookup failed: %w)", err, failure)
 	}
 	return nc, err
+}
+
+type socketsKey struct{}
+
+// WithSockets returns a context whose dials pass each of their sockets to see before they connect it. Only the
+// Resolvers of [New] do so.
+func WithSockets(ctx context.Context, see func(syscall.RawConn)) context.Context {
+	return context.WithValue(ctx, socketsKey{}, see)
+}
+
+// showSocket is the ControlContext of a net.Dialer for WithSockets.
+func showSocket(ctx context.Context, _, _ string, rc syscall.RawConn) error {
+	if see, ok := ctx.Value(socketsKey{}).(func(syscall.RawConn)); ok {
+		see(rc)
+	}
+	return nil
 }
 
 // orTimeout turns the error of a dial that wait.WithStepLimit has ended into a timeout. Package net

@@ -65,7 +65,8 @@ type query struct {
 
 // New returns a Resolver for this machine. Its lookups are cancelled when the context life ends.
 func New(life context.Context) *Resolver {
-	return System{net.DefaultResolver.LookupHost, new(net.Dialer).DialContext}.NewResolver(life)
+	dialer := &net.Dialer{ControlContext: showSocket}
+	return System{net.DefaultResolver.LookupHost, dialer.DialContext}.NewResolver(life)
 }
 
 // NewResolver returns a Resolver that looks up names and dials through s. Its lookups are cancelled when

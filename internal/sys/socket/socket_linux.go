@@ -70,6 +70,22 @@ func (c *Conn) SinceInput() time.Duration {
 	return time.Duration(c.tcpInfo().Last_data_recv) * time.Millisecond
 }
 
+// QuietFor returns how long the TCP connection of rc has carried no data. That is 0 while this end has unread
+// input, or has not sent anything. ok is false unless the connection is established, and has lost no packet.
+// Unlike the program's own clock, the result does not depend on when the program gets to run.
+func QuietFor(rc syscall.RawConn) (quiet time.Duration, ok bool) {
+	c := Conn{rc: rc}
+	info := c.tcpInfo()
+	switch {
+	// Linux counts the SYN as one acknowledged byte. A sandbox that imitates Linux may count nothing.
+	case info.State != unix.BPF_TCP_ESTABLISHED, info.Bytes_acked == 0, info.Total_retrans > 0:
+		return 0, false
+	case info.Bytes_acked == 1 && info.Unacked == 0, c.hasEvents(unix.POLLIN):
+		return 0, true
+	}
+	return time.Duration(min(info.Last_data_sent, info.Last_data_recv)) * time.Millisecond, true
+}
+
 // tcpInfo returns the kernel's statistics, which are zero unless c is an open TCP connection.
 func (c *Conn) tcpInfo() (info unix.TCPInfo) {
 	if c.rc == nil {

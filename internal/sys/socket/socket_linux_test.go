@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/bmizerany/assert"
+	"golang.org/x/sys/unix"
 
 	"github.com/ha/doozer/internal/test/kit/poll"
 )
@@ -93,4 +94,33 @@ func TestStateOf(t *testing.T) {
 	}
 	b.Close()
 	poll.Until(t, "the end shows behind unread input", state.Silent)
+}
+
+// A connection is quiet only while its other end owes the next step.
+func TestQuietFor(t *testing.T) {
+	client, server := connect(t)
+	rc, err := client.SyscallConn()
+	assert.Equal(t, nil, err)
+	awaitOldInput := func() {
+		poll.Until(t, "the input ages", func() bool { return StateOf(client).SinceInput() >= 10*time.Millisecond })
+	}
+
+	awaitOldInput()
+	quiet, ok := QuietFor(rc)
+	assert.T(t, ok && quiet == 0, "nothing is sent", quiet)
+
+	_, err = client.Write([]byte("?"))
+	assert.Equal(t, nil, err)
+	poll.Until(t, "the request ages", func() bool { quiet, ok = QuietFor(rc); return !ok || quiet > 0 })
+
+	_, err = server.Write([]byte("!"))
+	assert.Equal(t, nil, err)
+	poll.Until(t, "the answer arrives", func() bool { return (&Conn{rc: rc}).hasEvents(unix.POLLIN) })
+	awaitOldInput()
+	quiet, _ = QuietFor(rc)
+	assert.Equal(t, time.Duration(0), quiet, "the answer is unread")
+
+	client.Close()
+	_, ok = QuietFor(rc)
+	assert.T(t, !ok)
 }

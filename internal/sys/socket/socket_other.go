@@ -28,6 +28,9 @@ func (*Conn) WasReset() bool { return false }
 // RoundTrip returns 0.
 func (*Conn) RoundTrip() time.Duration { return 0 }
 
+// QuietFor returns false, because the system does not tell.
+func QuietFor(syscall.RawConn) (quiet time.Duration, ok bool) { return 0, false }
+
 // SinceInput returns 0.
 func (*Conn) SinceInput() time.Duration { return 0 }
 

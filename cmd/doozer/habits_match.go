@@ -69,7 +69,9 @@ type typedLine struct {
 	words []string          // the verb and its arguments
 	flags map[string]string // the flags, each with its value or else the next argument
 
-	hasUnknownFlag bool // neither doozer nor the verb has one of the flags
+	// hasOddFlag is true if neither doozer nor the verb has one of the flags, or if it is -h or -v. Such a
+	// flag may be meant as a value.
+	hasOddFlag bool
 }
 
 // splitTyped splits a command line up to the command that its verb runs. Only a flag that doozer knows
@@ -92,7 +94,7 @@ func splitTyped(p *cli.Program, args []string) (l typedLine) {
 		if f == nil && verb != nil {
 			f = verb.Flags.Lookup(name)
 		}
-		l.hasUnknownFlag = l.hasUnknownFlag || f == nil
+		l.hasOddFlag = l.hasOddFlag || f == nil || name == "h" || name == "v"
 		if f != nil && !cli.IsSwitch(f) && !hasValue {
 			i++
 		}
@@ -104,7 +106,7 @@ func splitTyped(p *cli.Program, args []string) (l typedLine) {
 // for one of doozer's own verbs has to fit the whole line, since that verb fails for many reasons.
 func (l typedLine) fits(p *cli.Program, words []string, flags map[string]string) bool {
 	isOwn := len(l.words) > 0 && p.LookupVerb(l.words[0]) != nil
-	if isOwn && len(flags) == 0 && (len(words) != len(l.words) || l.hasUnknownFlag) {
+	if isOwn && len(flags) == 0 && (len(words) != len(l.words) || l.hasOddFlag) {
 		return false
 	}
 	for i, want := range words {

@@ -33,7 +33,7 @@ func TestNoVerb(t *testing.T) {
 
 func TestSubcommandOfOtherToolGetsHint(t *testing.T) {
 	p := new(env).program(t.Context())
-	for guess, here := range p.Others {
+	for guess, here := range p.Others() {
 		assert.T(t, p.LookupVerb(here) != nil, here)
 		var out, errs bytes.Buffer
 		assert.Equal(t, exitUsage, run(t.Context(), []string{guess, "out.snap"}, nil, &out, &errs), guess)

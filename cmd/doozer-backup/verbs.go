@@ -29,12 +29,9 @@ func (e *env) program(ctx context.Context) *cli.Program {
 		},
 		Flags:  cli.NewFlags(),
 		Topics: helpTopics(),
-		Others: map[string]string{
-			"save": "snapshot", "backup": "snapshot", "create": "snapshot", "dump": "export",
-			"inspect": "verify", "check": "verify", "ls": "list", "snapshots": "list", "cat": "show", "get": "show",
-		},
-		Out:  e.out,
-		Errs: e.errs,
+		Others: otherVerbs,
+		Out:    e.out,
+		Errs:   e.errs,
 
 		SwitchValues: true,
 	}
@@ -167,6 +164,14 @@ const aboutDisk = `Restoring a revision needs an older snapshot and all changes 
 - A directory belongs to one cluster, even after a restore. "run" refuses
   others.
 `
+
+// otherVerbs maps other tools' names for verbs to those of doozer-backup.
+func otherVerbs() map[string]string {
+	return map[string]string{
+		"save": "snapshot", "backup": "snapshot", "create": "snapshot", "dump": "export",
+		"inspect": "verify", "check": "verify", "ls": "list", "snapshots": "list", "cat": "show", "get": "show",
+	}
+}
 
 // helpTopics returns the topics of the help besides verbs and flags.
 func helpTopics() []cli.Topic {

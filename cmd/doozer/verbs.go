@@ -71,7 +71,7 @@ func program(inv *subcmd.Invocation) *cli.Program {
 		Flags:  cli.NewFlags(),
 		Hint:   aboutFlags,
 		Topics: helpTopics(),
-		Others: otherVerbs(),
+		Others: otherVerbs,
 		Out:    inv.Out,
 		Errs:   inv.Errs,
 

@@ -18,15 +18,14 @@ import (
 // Program describes a program.
 type Program struct {
 	Name   string
-	Brief  string            // the purpose: "run a node of a Doozer cluster"
-	Usage  string            // the form of its command line, without its name
-	About  string            // an introduction
-	Next   string            // advice on what to read next, which ends the short overview; see overviewText
-	Groups []Group           // the verbs, grouped in the order of the help
-	Flags  *flag.FlagSet     // the flags that all verbs have, from NewFlags; nil without verbs
-	Hint   string            // a note that the help prints after the list of flags
-	Topics []Topic           // more parts of the help and the manual page
-	Others map[string]string // maps other tools' names for verbs to this program's names
+	Brief  string        // the purpose: "run a node of a Doozer cluster"
+	Usage  string        // the form of its command line, without its name
+	About  string        // an introduction
+	Next   string        // advice on what to read next, which ends the short overview; see overviewText
+	Groups []Group       // the verbs, grouped in the order of the help
+	Flags  *flag.FlagSet // the flags that all verbs have, from NewFlags; nil without verbs
+	Hint   string        // a note that the help prints after the list of flags
+	Topics []Topic       // more parts of the help and the manual page
 	Out    io.Writer
 	Errs   io.Writer
 	Width  int // the terminal's width in columns, or 0 if Out is not a terminal
@@ -34,6 +33,10 @@ type Program struct {
 	Manual  fs.FS             // the pages in doc/, which the help prints and searches; may be nil
 	Outside map[string]string // the texts of further pages, by their paths in the repository
 	Moved   map[string]string // the present place of each former "page.md" or "page.md#anchor"
+
+	// Others, if not nil, maps other tools' names for verbs to this program's names. It is a function
+	// because only a wrong guess needs the map.
+	Others func() map[string]string
 
 	SwitchValues bool // the verbs' boolean flags accept a value, as in -force=false
 }

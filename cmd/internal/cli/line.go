@@ -202,12 +202,20 @@ func (p *Program) unknownVerb(name string) HintedError {
 	return HintedError{Usagef("there is no subcommand %s", name), hint}
 }
 
+// ownVerb returns this program's verb for a verb of another tool, or "".
+func (p *Program) ownVerb(other string) string {
+	if p.Others == nil {
+		return ""
+	}
+	return p.Others()[other]
+}
+
 // guessVerbs returns a question with the verbs that a name may have meant, or "".
 func (p *Program) guessVerbs(name string) string {
 	near := slices.DeleteFunc(p.verbNames(), func(verb string) bool {
 		return len(name) <= 2 || (!strings.HasPrefix(verb, name) && levenshtein.ComputeDistance(name, verb) > 2)
 	})
-	if here := p.Others[name]; here != "" {
+	if here := p.ownVerb(name); here != "" {
 		near = []string{here}
 	}
 	if len(near) == 0 {

@@ -264,7 +264,7 @@ func (p *Program) printMatches(out io.Writer, words string) error {
 	if list == "" {
 		return p.noMatches(words)
 	}
-	if verb := p.Others[words]; verb != "" {
+	if verb := p.ownVerb(words); verb != "" {
 		list += "See also: " + verb + ". "
 	}
 	_, err = fmt.Fprintf(out, "%s\"%s help <name>\" prints each of these.\n", list, p.Name)

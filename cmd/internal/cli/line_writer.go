@@ -29,11 +29,16 @@ func (w *LineWriter) Write(p []byte) (int, error) {
 	if w.err != nil {
 		return 0, w.err
 	}
-	if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
+	rest := p
+	if len(p) > longestLine {
+		rest = w.writeLarge(p)
+	}
+	if last := bytes.LastIndexByte(rest, '\n'); last >= 0 {
 		w.complete = len(w.buffer) + last + 1
 	}
-	w.buffer = append(w.buffer, p...)
+	w.buffer = append(w.buffer, rest...)
 	switch {
+	case w.err != nil:
 	case len(w.buffer)-w.complete > longestLine:
 		w.writeFirst(len(w.buffer))
 	case w.complete >= bufferedLines:
@@ -43,6 +48,19 @@ func (w *LineWriter) Write(p []byte) (int, error) {
 		return 0, w.err
 	}
 	return len(p), nil
+}
+
+// writeLarge writes the buffer, and then p without copying it. It returns the unfinished last line of p
+// instead of writing it, unless that line is too long to buffer.
+func (w *LineWriter) writeLarge(p []byte) (rest []byte) {
+	n := bytes.LastIndexByte(p, '\n') + 1
+	if len(p)-n > longestLine {
+		n = len(p)
+	}
+	if w.Flush() == nil {
+		_, w.err = w.to.Write(p[:n])
+	}
+	return p[n:]
 }
 
 // WriteString implements io.StringWriter.

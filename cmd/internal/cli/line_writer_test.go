@@ -35,3 +35,15 @@ func TestLineWriterKeepsItsError(t *testing.T) {
 	_, err := w.WriteString("more")
 	assert.Equal(t, []error{io.ErrClosedPipe, io.ErrClosedPipe}, []error{err, w.Flush()})
 }
+
+func TestLineWriterKeepsBackOnlyTheLastLineOfALargeText(t *testing.T) {
+	var got strings.Builder
+	w := NewLineWriter(&got)
+	lines, long := strings.Repeat("row\n", longestLine), strings.Repeat("x", 2*longestLine)
+	w.WriteString("first ")
+	n, err := w.WriteString(lines + "last ")
+	assert.Equal(t, []any{len(lines) + 5, nil}, []any{n, err})
+	assert.T(t, got.String() == "first "+lines, got.Len())
+	w.WriteString(long)
+	assert.T(t, got.String() == "first "+lines+"last "+long, got.Len())
+}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -133,7 +132,7 @@ type rendering struct {
 	mode          cli.FileMode
 	live          *render.Files
 	owed          bool    // the file was replaced, and reload has not succeeded since
-	printed       *string // the latest text on standard output, or nil
+	printed       *[]byte // the latest text on standard output, or nil
 }
 
 func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -338,7 +337,7 @@ func (r *rendering) renderAndReload(ctx context.Context) (mayPass bool, _ error)
 // writeText replaces the output file, or prints the text, if the text has changed.
 func (r *rendering) writeText(ctx context.Context, text []byte) error {
 	if r.name == standardOutput {
-		return r.printText(string(text))
+		return r.printText(text)
 	}
 	name, err := localfile.ResolveLinks(r.name)
 	if err != nil {
@@ -356,11 +355,11 @@ func (r *rendering) writeText(ctx context.Context, text []byte) error {
 }
 
 // printText writes a text to standard output, unless it is the text that was printed last.
-func (r *rendering) printText(text string) error {
-	if r.printed != nil && *r.printed == text {
+func (r *rendering) printText(text []byte) error {
+	if r.printed != nil && bytes.Equal(*r.printed, text) {
 		return nil
 	}
-	_, err := io.WriteString(r.inv.Out, text)
+	_, err := r.inv.Out.Write(text)
 	if err = cmp.Or(err, r.inv.Out.Flush()); err == nil {
 		r.printed = &text
 	}

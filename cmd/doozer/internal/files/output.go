@@ -31,26 +31,34 @@ type entry struct {
 
 // printValue prints a file or a change. As text that is head, the length of the value, LF, the
 // value, LF. On a terminal it escapes control characters.
-func printValue(inv *subcmd.Invocation, object entry, head string, value []byte) error {
+func printValue(inv *subcmd.Invocation, head string, value []byte) error {
 	if inv.Format == subcmd.InRaw {
-		return inv.Printf("%s", value)
+		_, err := inv.Out.Write(value)
+		return err
 	}
-	length := len(value)
+	inv.Printf("%s %d\n", head, len(value))
 	if inv.Terminal {
 		value = []byte(cli.PrintableText(string(value)))
 	}
-	return inv.PrintLine(object, "%s %d\n%s", head, length, value)
+	inv.Out.Write(value) // Printf would copy a large value twice
+	return inv.Printf("\n")
 }
 
 // printFile prints a file. In text form, head begins the line before the value.
 func printFile(inv *subcmd.Invocation, head string, f client.File) error {
-	return printValue(inv, entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)}, head, f.Value)
+	if inv.Format == subcmd.InJSON {
+		return inv.PrintJSON(entry{Path: f.Path, Rev: &f.Rev, Body: jsonlines.NewBody(f.Value)})
+	}
+	return printValue(inv, head, f.Value)
 }
 
 // printEvent prints a change: "<path> <rev> <set|del> <len>", LF, the value, LF.
 func printEvent(inv *subcmd.Invocation, ev client.Event) error {
 	e := newChange(ev)
-	return printValue(inv, e, fmt.Sprintf("%s %d %s", inv.Paint(subcmd.PathColor, e.Path), ev.Rev, e.Event), ev.Value)
+	if inv.Format == subcmd.InJSON {
+		return inv.PrintJSON(e)
+	}
+	return printValue(inv, fmt.Sprintf("%s %d %s", inv.Paint(subcmd.PathColor, e.Path), ev.Rev, e.Event), ev.Value)
 }
 
 func newChange(ev client.Event) entry {

@@ -3,6 +3,7 @@ package editcheck
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"strings"
 
 	"github.com/tidwall/jsonc"
@@ -17,6 +18,9 @@ const (
 
 // parseJSON returns the syntax error of a text in standard JSON, or else its repeated keys.
 func parseJSON(text []byte) ([]repetition, *Problem) {
+	if jsontext.Value(text).IsValid() { // one quick pass, which also rejects repeated keys, but names no lines
+		return nil, nil
+	}
 	if line, err := strictjson.CheckSyntax(text); err != nil {
 		return nil, &Problem{InvalidJSON, line, err.Error()}
 	}

@@ -16,6 +16,8 @@ import (
 type signals struct {
 	end context.CancelCauseFunc // ends the verb, with a proc.Interrupted as the cause
 
+	catching sync.WaitGroup // done once the signals for the user's main command are caught
+
 	mu         sync.Mutex
 	command    *os.Process     // the user's main command (see RunGiven) while it runs, or nil
 	started    bool            // the user's main command (see RunGiven) runs, or has run
@@ -30,33 +32,48 @@ type signals struct {
 // caught, to be forwarded.
 func (r *Runner) HandleSignals(parent context.Context, runs bool) (life context.Context, stop func()) {
 	life, end := context.WithCancelCause(parent)
-	r.signals = &signals{end: end}
-	// These signals can end a verb.
-	caught := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
+	g := &signals{end: end}
+	r.signals = g
+	ending, passed := make(chan os.Signal, 16), make(chan os.Signal, 16)
+	catch(ending, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	if runs {
-		caught = append(caught, passedSignals()...)
-	}
-
-	received := make(chan os.Signal, 16)
-	for _, sig := range caught {
-		if !signal.Ignored(sig) { // an ignored signal, as under nohup, stays ignored for the command too
-			signal.Notify(received, sig)
-		}
+		// The runtime waits for another thread to catch or release each signal, and there are dozens. They mean
+		// nothing without the command, so neither the verb's start nor its end waits for that.
+		g.catching.Go(func() { catch(passed, passedSignals()...) })
 	}
 
 	go func() {
-		for sig := range received {
-			if sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == r.StopSignal {
-				r.signals.prepareStop(sig)
+		for {
+			var sig os.Signal
+			select {
+			case sig = <-ending:
+			case sig = <-passed:
 			}
-			r.signals.handleSignal(sig)
+			if sig == nil { // stop has closed ending
+				g.catching.Wait()
+				signal.Stop(passed)
+				return
+			}
+			if sig == syscall.SIGTERM || sig == syscall.SIGINT || sig == r.StopSignal {
+				g.prepareStop(sig)
+			}
+			g.handleSignal(sig)
 		}
 	}()
 
 	return life, func() {
-		signal.Stop(received)
-		close(received)
+		signal.Stop(ending)
+		close(ending)
 		end(nil)
+	}
+}
+
+// catch relays signals to a channel. An ignored signal, as under nohup, stays ignored for the command too.
+func catch(to chan<- os.Signal, sigs ...os.Signal) {
+	for _, sig := range sigs {
+		if !signal.Ignored(sig) {
+			signal.Notify(to, sig)
+		}
 	}
 }
 
@@ -110,6 +127,7 @@ func (g *signals) endsDoozer(sig os.Signal) bool {
 // startGiven starts the user's main command, to which signals are forwarded until commandEnded is
 // called. A signal that arrives during the start is handled afterwards.
 func (g *signals) startGiven(cmd *exec.Cmd, start func(*exec.Cmd) error) error {
+	g.catching.Wait()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	err := start(cmd)

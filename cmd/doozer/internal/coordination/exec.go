@@ -320,10 +320,10 @@ type environment struct {
 
 // toEnvironment returns the files below a directory as environment variables.
 func toEnvironment(files *render.Files, dir string) (env environment, err error) {
-	from := map[string]string{}
+	from := make(map[string]string, files.Len())
+	prefix, underscores := subcmd.DirPrefix(dir), strings.NewReplacer("/", "_", ".", "_", "-", "_")
 	for _, path := range files.Paths() {
-		name := strings.ToUpper(strings.NewReplacer("/", "_", ".", "_", "-",
-			"_").Replace(path[len(subcmd.DirPrefix(dir)):]))
+		name := strings.ToUpper(underscores.Replace(path[len(prefix):]))
 		value := textfile.TrimEnd(textfile.Text(files.Value(path)))
 		switch {
 		case isReserved(name):

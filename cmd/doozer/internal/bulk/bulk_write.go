@@ -100,24 +100,25 @@ func (p *bulkWrite) reportFiles(what string, selects func(*plannedFile) bool) {
 // dropOrphans drops from p.files the files whose session does not exist in this cluster, because the
 // cluster would never delete them. It prints and returns their number.
 func (p *bulkWrite) dropOrphans(ctx context.Context) (n int, err error) {
-	if !slices.ContainsFunc(p.files, hasSession) {
+	var names []string
+	for _, f := range p.files {
+		if hasSession(f) {
+			names = append(names, f.Session)
+		}
+	}
+	if names == nil {
 		return 0, nil
 	}
-	sessions, err := p.SessionsIn(ctx, ctl.Sessions, nil)
+	sessions, err := p.ReadSessions(ctx, names)
 	if err != nil {
 		return 0, err
 	}
 
 	var kept []*plannedFile
 	for _, f := range p.files {
-		if f.Session != "" {
-			if lives, err := sessions.Has(ctx, f.Session); err != nil {
-				return 0, err
-			} else if !lives {
-				continue
-			}
+		if _, lives := sessions[f.Session]; lives || !hasSession(f) {
+			kept = append(kept, f)
 		}
-		kept = append(kept, f)
 	}
 	n, p.files = len(p.files)-len(kept), kept
 	reportLeftOut(p.Invocation, leftOut{session: n})

@@ -29,58 +29,81 @@ func servicePath(arg string) (string, error) {
 
 // readInstances returns the instances whose paths match one of some globs, as of one revision.
 func readInstances(ctx context.Context, inv *subcmd.Invocation, globs ...string) (services.Records, error) {
-	_, at, err := inv.PinRevision(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	all := make(services.Records)
-	for _, dir := range services.RecordDirs() {
-		for _, glob := range globs {
-			if err := readLinkedFiles(ctx, inv, all, dir, glob, at); err != nil {
-				return nil, err
-			}
+	all, at := make(services.Records), inv.ReadOptions()
+	for i, glob := range globs {
+		// This search goes first and alone: it yields the revision, and a user who may not read the files
+		// leaves only one refusal in the audit log.
+		listed, err := inv.Client.Search(ctx, searchRecords(glob), at...)
+		if err != nil {
+			return nil, err
+		}
+		if i == 0 && inv.Rev == nil && listed.Rev > 0 {
+			at = append(at, client.At(listed.Rev))
+		}
+		if err := readRecords(ctx, inv.Client, all, glob, listed.Files, at); err != nil {
+			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// readLinkedFiles adds the files that match dir+glob to the given records, with their entries in
-// ctl.Links, which hold each file's session or TTL.
-func readLinkedFiles(
-	ctx context.Context, inv *subcmd.Invocation, to services.Records, dir, glob string, at []client.ReadOption,
-) error {
-	hasFiles := false
-	for f, err := range inv.Client.Walk(ctx, dir+glob, at...) {
-		if err != nil {
-			return err
-		}
-		if !strings.ContainsAny(glob, "*?") && f.Path != dir+glob {
-			break // the path is a directory, and so no instance
-		}
-		to.AddFile(dir, services.LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
-		hasFiles = true
+// searchRecords returns the search for the files that match a glob. A path without wildcards means one file.
+func searchRecords(glob string) client.Search {
+	if !strings.ContainsAny(glob, "*?") {
+		return client.Search{Glob: glob, Limit: 1}
 	}
-	if !hasFiles {
-		return nil
-	}
+	return client.Search{Glob: glob, Count: true} // the count lets the client allocate the page once
+}
 
-	for link, err := range inv.Client.Walk(ctx, ctl.Links+dir+glob, at...) {
-		if err != nil {
-			return err
+// readRecords adds the instances that match a glob to the given records. listed has their own files. It reads
+// the rest in one round trip: the files in the other services.RecordDirs, and the entries in ctl.Links, which
+// hold each file's session or TTL.
+func readRecords(
+	ctx context.Context, c *client.Client, to services.Records, glob string, listed []client.File, at []client.ReadOption,
+) error {
+	dirs := services.RecordDirs()
+	var reads []client.Read
+	for _, dir := range dirs {
+		reads = append(reads,
+			client.Read{Search: searchRecords(dir + glob)}, client.Read{Search: searchRecords(ctl.Links + dir + glob)})
+	}
+	results := slices.Insert(c.ReadAll(ctx, reads[1:], at...), 0, client.ReadResult{Files: listed}) // dirs[0] is ""
+
+	for i, dir := range dirs {
+		files, links := results[2*i], results[2*i+1]
+		if files.Err != nil {
+			return files.Err
 		}
-		to.AddLink(dir, link.Path, link.Value)
+		if len(files.Files) == 0 || !strings.ContainsAny(glob, "*?") && files.Files[0].Path != dir+glob {
+			continue // a directory is no instance
+		}
+		if links.Err != nil {
+			return links.Err
+		}
+		for _, f := range files.Files {
+			to.AddFile(dir, services.LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
+		}
+		for _, link := range links.Files {
+			to.AddLink(dir, link.Path, link.Value)
+		}
 	}
 	return nil
 }
 
-// ownerOf returns the label of a session, or else its name. It returns "" if there is no such
-// session.
-func ownerOf(ctx context.Context, sessions *subcmd.SessionSet, name string) (string, error) {
-	if lives, err := sessions.Has(ctx, name); !lives {
-		return "", err
+// readOwnerLabels sets the Owner of each row to the label of its session, or else the session's name. It
+// stays empty if there is no such session.
+func readOwnerLabels(ctx context.Context, inv *subcmd.Invocation, rows []services.Status) error {
+	names := make([]string, len(rows))
+	for i := range rows {
+		names[i] = rows[i].Session
 	}
-	return cmp.Or(ctl.ParseSession(string(sessions.Known[name].Value)).Label, name), nil
+	sessions, err := inv.ReadSessions(ctx, names, inv.ReadOptions()...)
+	for i, name := range names {
+		if text, lives := sessions[name]; lives {
+			rows[i].Owner = cmp.Or(ctl.ParseSession(string(text)).Label, name)
+		}
+	}
+	return err
 }
 
 // readMarkAges finds out how much of the TTLs in the drain marks of some instances has passed.

@@ -12,7 +12,6 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/services"
 )
 
@@ -113,15 +112,11 @@ func readSingleInstance(ctx context.Context, inv *subcmd.Invocation, file string
 
 // printInstances prints service instances, with the labels of their sessions.
 func printInstances(ctx context.Context, inv *subcmd.Invocation, rows []services.Status) error {
-	sessions, err := inv.SessionsIn(ctx, ctl.Sessions, inv.ReadOptions())
-	if err != nil {
+	if err := readOwnerLabels(ctx, inv, rows); err != nil {
 		return err
 	}
 	t := inv.NewTable("SERVICE", "INSTANCE", "ADDRESS", "STATE", "OWNER", "REASON")
 	for _, row := range rows {
-		if row.Owner, err = ownerOf(ctx, sessions, row.Session); err != nil {
-			return err
-		}
 		t.AddRow(row, row.Service, row.Instance, fmt.Sprintf("%.80s", row.Address), row.State, row.Owner,
 			cli.PrintableValue(reasonColumn(&row)))
 	}

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -145,6 +146,12 @@ func (g *nullGuard) checkOutput(v any) (any, error) {
 		return nil, errNull
 	}
 	return v, nil
+}
+
+// mayHavePrinted reports whether the output of an execution without guards may have a null: a function has
+// turned a null into text, or the output has the text that text/template prints for one.
+func (g *nullGuard) mayHavePrinted(output []byte) bool {
+	return len(g.spellings) > 0 || bytes.Contains(output, []byte("<no value>")) || bytes.Contains(output, []byte("<nil>"))
 }
 
 // addGuards appends the null check to each printing action.

@@ -7,19 +7,20 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/sys/wait"
+	"github.com/ha/doozer/store"
 )
 
 // Files has the current files that match a glob, all from one revision. Without a glob it
 // begins with none, and reads more files as they are needed.
 type Files struct {
-	glob   string // if empty, files outside /ctl are loaded on demand
-	needed string // a glob that matches all files that were needed so far; empty: none were
+	glob   string   // if empty, files outside /ctl are loaded on demand
+	needed string   // a glob that matches all files that were needed so far; empty: none were
+	wanted string   // the glob for which need has last returned errNotLoaded
+	once   onceRead // what ReadOnce has read
 	mirror *client.Mirror
 	view   *client.View // the snapshot of the mirror from which the files were taken
 	files  map[string]client.File
@@ -85,38 +86,6 @@ func (l *Files) Load(ctx context.Context, mirror MirrorFunc) error {
 	})
 }
 
-// ReadOnce reads the files without following their changes, for a caller that never calls Next. It needs
-// no watch, so it also works at a node that has reached its limit of watches.
-func (l *Files) ReadOnce(ctx context.Context, c *client.Client) error {
-	if l.LoadsOnDemand() {
-		c = c.OneFile()
-	}
-	return l.loadNeeded(func(glob string) error {
-		for {
-			files, err := l.walkFiles(ctx, c, glob)
-			if err == nil {
-				l.files, l.order = files, nil
-			}
-			if !errors.Is(err, client.ErrTooLate) || !wait.Sleep(ctx, reloadPause) {
-				return err
-			}
-		}
-	})
-}
-
-func (l *Files) walkFiles(ctx context.Context, c *client.Client, glob string) (map[string]client.File, error) {
-	files := make(map[string]client.File)
-	for f, err := range c.Walk(ctx, glob) {
-		if err != nil {
-			return nil, err
-		}
-		if !l.hidesCtl(f.Path) {
-			files[f.Path] = f
-		}
-	}
-	return files, nil
-}
-
 // loadNeeded calls load with a glob that matches all needed files, if there are any.
 func (l *Files) loadNeeded(load func(glob string) error) error {
 	glob := cmp.Or(l.glob, l.needed)
@@ -152,16 +121,30 @@ func (l *Files) need(glob string) error {
 		return err
 	}
 
-	dir, whole := strings.CutSuffix(l.needed, "**")
-	switch in := dirPrefix(g.Dir()); {
-	case l.glob != "", l.needed == g.String(), whole && strings.HasPrefix(in, dir):
+	switch {
+	case l.glob != "", l.isLoaded(g):
 		return nil
 	case l.needed == "":
 		l.needed = g.String()
-	default:
-		l.needed = commonDir(in, l.needed) + "**"
+	case !covers(l.needed, g):
+		l.needed = commonDir(dirPrefix(g.Dir()), l.needed) + "**"
 	}
+	l.wanted = g.String()
 	return errNotLoaded
+}
+
+// isLoaded reports whether the files that match g were read on demand.
+func (l *Files) isLoaded(g store.Glob) bool {
+	if l.once.globs == nil {
+		return covers(l.needed, g)
+	}
+	return slices.ContainsFunc(l.once.globs, func(read string) bool { return covers(read, g) })
+}
+
+// covers reports whether glob is known to match all files that g matches.
+func covers(glob string, g store.Glob) bool {
+	dir, whole := strings.CutSuffix(glob, "**")
+	return glob == g.String() || whole && strings.HasPrefix(dirPrefix(g.Dir()), dir)
 }
 
 // dirPrefix returns the common prefix of all paths in a directory.
@@ -201,9 +184,6 @@ func (l *Files) Next(ctx context.Context) error {
 		}
 	}
 }
-
-// reloadPause is the delay before another attempt to load the files.
-const reloadPause = time.Second
 
 // TakeView replaces the files by those of a view, and reports whether they differ. It looks only at
 // the changes.

@@ -99,7 +99,14 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	encodeJSON(wholeBody{w, status}, v)
 }
 
+// encodedJSON is an answer that is JSON already.
+type encodedJSON []byte
+
 func encodeJSON(w io.Writer, v any) {
+	if text, ok := v.(encodedJSON); ok {
+		_, _ = w.Write(text)
+		return
+	}
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	_ = enc.Encode(v) // Encode calls Write once, as wholeBody needs. An error means that the client is gone.

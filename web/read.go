@@ -10,7 +10,6 @@ import (
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
-	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/meta/servingtime"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
@@ -120,15 +119,6 @@ type walkPart[F any] struct {
 	Next  string `json:"next,omitempty"` // the path after which the next request continues, if more files may follow
 }
 
-// wholeFile is a file with its whole value.
-type wholeFile struct {
-	Path string `json:"path"`
-	Rev  int64  `json:"rev"`
-	wholeValue
-	Instance *proto.Instance `json:"instance,omitempty"`
-	origin.JSON
-}
-
 // serveWalk serves files in the order of the verb WALK. It sends only the beginning of each value,
 // unless the URL parameter "values" asks for whole values, or "instances" for these and their fields.
 func (rq *request) serveWalk() error {
@@ -140,13 +130,8 @@ func (rq *request) serveWalk() error {
 		return err
 	}
 	if whole || parsed {
-		return rq.sendFound(v, collectFiles(v, search, limit, func(f *store.File) (wholeFile, int) {
-			found := wholeFile{Path: f.Path, Rev: f.Rev, wholeValue: newWholeValue(f.Value), JSON: origin.ToJSON(f.Fields)}
-			if parsed {
-				found.Instance = services.FieldsOf(f.Value)
-			}
-			return found, len(f.Value)
-		}))
+		part := collectFiles(v, search, limit, func(f *store.File) (store.File, int) { return *f, len(f.Value) })
+		return rq.sendFound(v, encodeWholeFiles(part, parsed))
 	}
 
 	_, isOneFile := search.Glob.Path()

@@ -271,7 +271,7 @@ func TestWalkWithValues(t *testing.T) {
 
 	got, sizes := map[string]string{}, []int{}
 	for after := ""; len(sizes) == 0 || after != ""; {
-		var part walkPart[wholeFile]
+		var part walkPart[change]
 		answer := call(t, "GET", url+"/v1/walk?values=1&after="+after, "")
 		assert.Equal(t, nil, json.Unmarshal([]byte(answer.body), &part))
 		for _, f := range part.Files {

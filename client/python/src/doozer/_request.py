@@ -91,9 +91,9 @@ class Answer:
     def check_json(self, key: str | None) -> None:
         """Raise NoAnswer unless the body is valid JSON. If key is given, the body must be an object with that key."""
         try:
-            text = self.body.decode().strip()
+            text = self.body.decode().lstrip()  # strip would copy the whole text, which ends with a line break.
             told, end = _JSON.raw_decode(text)  # For a short text, raw_decode takes half the time of json.loads.
-            self._parsed = told if end == len(text) else json.loads(text)
+            self._parsed = told if end == len(text) or text[end:].isspace() else json.loads(text)
         except ValueError as why:
             raise NoAnswer(f"invalid JSON: {why}") from why
         if key and not (isinstance(told, dict) and key in told):

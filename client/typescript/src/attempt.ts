@@ -47,8 +47,7 @@ export class Attempt {
     this.queue = undefined;
     this.progressAt = performance.now();
     exchange.onProgress = (isConnecting) => {
-      this.progressAt = performance.now();
-      this.isAnswered = !isConnecting;
+      [this.progressAt, this.isAnswered] = [performance.now(), !isConnecting];
       // A dropped attempt must not be sent after its handshake. The dialer may keep the handshake for the next request.
       if (isConnecting && this.isDropped) exchange.close();
     };

@@ -358,7 +358,7 @@ async function afterWatches(beginning: Set<Promise<unknown>>, request: Request):
 
 async function walkUntil(client: Client, glob: string, signal: AbortSignal | undefined): Promise<Walk> {
   const walk = await readFiles(client, { glob }, { signal });
-  client.seenChanges.noteAll(walk.rev, walk.files);
+  for (const file of walk.files) client.seenChanges.note(walk.rev, file);
   return walk;
 }
 

@@ -61,8 +61,7 @@ export class Inbox implements Subscription, Queue {
    * push the watch out of the shared stream.
    */
   takeChange(event: Event, told: Told): boolean {
-    const hasRoom = this.size <= maxUnread;
-    const size = sizeOf(event);
+    const [hasRoom, size] = [this.size <= maxUnread, sizeOf(event)];
     this.noteCarried();
     this.unread.push({ told, size, id: copyOf(this.spec.after ?? "") });
     this.resize(size);
@@ -101,8 +100,8 @@ export class Inbox implements Subscription, Queue {
   }
 
   private noteCarried(): void {
-    if (!this.wasCarried) this.start.resolve();
     this.wasCarried = true;
+    this.start.resolve();
     this.onCarried();
   }
 
@@ -117,8 +116,7 @@ export class Inbox implements Subscription, Queue {
       const first = this.unread.shift();
       if (first) {
         this.resize(-first.size);
-        this.taken = first.id;
-        this.progress.problem = undefined;
+        [this.taken, this.progress.problem] = [first.id, undefined];
         return first.told;
       }
       if (this.hasEnded) return undefined;

@@ -91,8 +91,7 @@ export class Resumer {
       if (stream && isSentAway) this.client.nodes.choice.noteFailure(stream.node);
       const isEnd = isSentAway || (event?.get("event") === "end" && !event.has("watch"));
       if (stream && event && !isEnd) {
-        const checking = event.has("data") || !event.has("watch") ? this.noteProgress(stream, event) : undefined;
-        if (checking) await checking;
+        if (event.has("data") || !event.has("watch")) await this.noteProgress(stream, event);
         return event;
       }
       if (stream?.isStopped) this.drop();
@@ -136,8 +135,7 @@ export class Resumer {
 
   /** Closes the stream if the client has found a healthier or nearer node, but only while the stream is up to date. */
   private followChoice(): void {
-    const { choice } = this.client.nodes;
-    const { isLive, hasMore, problem } = this.source.progress;
+    const [{ choice }, { isLive, hasMore, problem }] = [this.client.nodes, this.source.progress];
     if (!this.stream || !isLive || hasMore || problem) return;
     choice.lookAround();
     if (choice.shouldLeave(this.stream.node)) this.drop();
@@ -161,12 +159,10 @@ export class Resumer {
   /**
    * Updates `progress` after a change or a beat. If beats repeat a position, `reactionTo` decides when to ask the cluster for its
    * revision. If that is newer, the stream's node is cut off from the cluster, and the stream is closed.
-   * Returns a promise only if it asks the cluster.
    */
-  private noteProgress(stream: Stream, event: Event): Promise<void> | undefined {
+  private async noteProgress(stream: Stream, event: Event): Promise<void> {
     const { progress } = this.source;
-    const isBeat = !event.has("data");
-    const now = performance.now();
+    const [isBeat, now] = [!event.has("data"), performance.now()];
     const beat = isBeat ? (event.get("id") ?? this.beat) : undefined;
     const { choice, crowd } = this.client.nodes;
     const arrival: Arrival = {
@@ -174,30 +170,22 @@ export class Resumer {
       sinceProgress: beat === this.beat ? now - this.beatSince : 0, sinceComparison: now - this.checkedAt, spread: crowd.spread,
       isLive: progress.isLive === true, hasCopyInOutage: this.isOutage && progress.keepsCopy === true,
     };
-    const reaction = reactionTo(arrival);
+    const [reaction, isCutOff] = [reactionTo(arrival), seemsCutOff(arrival)];
     if (beat !== this.beat) [this.beat, this.beatSince] = [beat, now];
     if (isBeat) this.client.nodes.noteSickness(stream.node, event.get("sick"));
     if (event.has("crowded")) void choice.leaveCrowded(stream.node, crowd.spread);
-    if (reaction === "compare" || reaction === "check quorum") {
-      if (reaction === "compare") this.checkedAt = now;
-      return this.findProblem(reaction === "compare" ? beat : undefined).then((problem) => {
-        this.setProblem(problem);
-        this.actOnProblem(stream, arrival, isBeat);
-      });
-    }
-    if (reaction === "accept") this.setProblem(undefined);
-    if (reaction === "stall") this.source.onStall?.();
-    else this.actOnProblem(stream, arrival, isBeat);
-    return undefined;
-  }
+    if (reaction === "stall") return this.source.onStall?.();
 
-  /** Closes a stream whose node is behind, or else lets its beat confirm that the program has all changes. */
-  private actOnProblem(stream: Stream, arrival: Arrival, isBeat: boolean): void {
-    const { progress } = this.source;
-    const { choice } = this.client.nodes;
-    this.isNew = false;
-    this.isOutage = progress.problem !== undefined;
-    if (progress.problem === behind && seemsCutOff(arrival) && (choice.first !== stream.node || choice.takeRedial())) stream.stop();
+    if (reaction === "compare") {
+      this.checkedAt = now;
+      this.setProblem(await this.findProblem(beat));
+    } else if (reaction === "check quorum") {
+      this.setProblem(await this.findProblem(undefined));
+    } else if (reaction === "accept") {
+      this.setProblem(undefined);
+    }
+    [this.isNew, this.isOutage] = [false, progress.problem !== undefined];
+    if (progress.problem === behind && isCutOff && (choice.first !== stream.node || choice.takeRedial())) stream.stop();
     else if (progress.problem === behind) stream.close();
     if (isBeat && progress.isLive && !progress.problem) progress.confirm?.();
     progress.isLive ||= isBeat;
@@ -225,11 +213,9 @@ export class Resumer {
       if (choice.hasLeft(stream.node, this.opened) && !stream.isMidway) stream.stop();
     };
     follow();
-    if (stream.peek()?.has("data")) return stream.take(); // A change that has already arrived needs no timer.
     choice.streams.add(follow);
     try {
-      const begun = performance.now();
-      const event = await this.awaitEvent(stream);
+      const [begun, event] = [performance.now(), await this.awaitEvent(stream)];
       if (event && !event.has("data") && !event.has("watch")) choice.lateness.noteBeat(performance.now() - begun - stream.beat);
       return event;
     } finally {
@@ -241,25 +227,20 @@ export class Resumer {
    * Waits for the stream's next event. If a beat is overdue, it gives the stream up and returns undefined, but only once another request
    * has had an answer. So after a pause of all nodes, the stream continues without a new handshake.
    */
-  private awaitEvent(stream: Stream): Promise<Event | undefined> {
+  private async awaitEvent(stream: Stream): Promise<Event | undefined> {
     const { nodes } = this.client;
     const next = stream.next();
     const margin = stream.beat < quickBeat ? Math.min(nodes.choice.lateness.beatMargin + nodes.crowd.spread, beatMargin) : beatMargin;
-    return new Promise((resolve) => {
+    const isInTime = await new Promise<boolean>((resolve) => {
       // This runs for each event, and a plain timer is cheaper than `within`.
-      const timer = after(stream.beat + margin + nodes.choice.headStartOfRenewals, () => resolve(this.awaitOverdue(stream, next)));
-      void next.then((event) => {
+      const timer = after(stream.beat + margin + nodes.choice.headStartOfRenewals, () => resolve(false));
+      void next.then(() => {
         clearTimeout(timer);
-        resolve(event);
+        resolve(true);
       });
     });
-  }
-
-  /** Continues `awaitEvent` when the event `next` is overdue. */
-  private async awaitOverdue(stream: Stream, next: Promise<Event | undefined>): Promise<Event | undefined> {
-    const { nodes } = this.client;
     // Wait one more turn of the event loop: timers run before I/O, so a busy program may have an unread beat.
-    if (await within(next, 0)) return next;
+    if (isInTime || (await within(next, 0))) return next;
 
     const suspected = performance.now();
     this.setProblem(this.source.progress.problem ?? new Unavailable("the node is silent"));

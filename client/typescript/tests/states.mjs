@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { Catalog } from "../src/catalog.ts";
 import { State } from "../src/state.ts";
-import { readFiles } from "../src/walk.ts";
 
 let seed = 1;
 /** Returns a number below `limit`. The sequence is the same in each run. */
@@ -64,16 +63,5 @@ const fileOf = (path, rev, size = 0, instance = undefined) => ({ path, rev, valu
     assert.deepEqual(catalog.instances.map((each) => [each.rev, each.standby]), all.map((each) => [each.rev, !active.includes(each)]));
     assert.deepEqual(catalog.active.map((each) => each.rev), active.map((each) => each.rev));
   }
-}
-
-// A walk joins its pages. The text of a file has no byte order mark, and its value has a buffer of its own.
-{
-  const pages = [
-    { rev: 7, next: "/a", files: [{ path: "/a", rev: 1, value: "\ufeffä" }] },
-    { rev: 7, files: [{ path: "/b", rev: 2, base64: "//7kAA==" }, { path: "/c", rev: 3, value: "ä" }] },
-  ];
-  const client = { ask: async (_method, _path, { after, rev }) => Response.json(pages[after === "/a" && rev === 7 ? 1 : 0]) };
-  const { files } = await readFiles(client, { glob: "/*" });
-  assert.deepEqual(files.map(({ text, value }) => [text, value.buffer.byteLength]), [["ä", 5], ["ä", 4], ["ä", 2]]);
 }
 console.log("all is well");

@@ -176,7 +176,11 @@ func (at everydayTarget) filePath(file int) string { return fmt.Sprintf("%s/file
 // fileValue returns the first value of each file.
 func (at everydayTarget) fileValue() []byte { return bytes.Repeat([]byte("v"), at.valueBytes()) }
 
-// prepare writes the job's files, and registers its instances. Each instance has its own client in the pool.
+// instanceClients limits the clients that register a job's instances. More would take longer to connect than
+// the job takes. Each instance still has its own session.
+const instanceClients = 100
+
+// prepare writes the job's files, and registers its instances with clients of the pool.
 func (at everydayTarget) prepare(ctx context.Context, pool *programPool) error {
 	writer, err := pool.open(at)
 	if err != nil {
@@ -194,8 +198,11 @@ func (at everydayTarget) prepare(ctx context.Context, pool *programPool) error {
 	if err != nil {
 		return err
 	}
-	return pool.openMany(ctx, at, at.Instances, func(i int, p everydayProgram) error {
-		return pool.register(ctx, p, at.Service, fmt.Sprint("server", i))
+	return pool.openMany(ctx, at, min(at.Instances, instanceClients), func(first int, p everydayProgram) (err error) {
+		for i := first; i < at.Instances && err == nil; i += instanceClients {
+			err = pool.register(ctx, p, at.Service, fmt.Sprint("server", i))
+		}
+		return err
 	})
 }
 

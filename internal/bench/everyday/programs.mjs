@@ -1,6 +1,7 @@
 // The worker of the everyday jobs in TypeScript, for Doozer's library and for npm's etcd3.
 // everyday_worker.go describes a worker. The jobs take the steps of everyday_programs.go.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -132,7 +133,7 @@ function openEtcd(number) {
     credentials: { rootCertificate: readFileSync(CA), privateKey: readFileSync(Key), certChain: readFileSync(Cert) },
     grpcOptions: {
       "grpc.ssl_target_name_override": "localhost", // Node.js refuses an IP address as the server name
-      "grpc.use_local_subchannel_pool": 1, // or the clients would share connections
+      "grpc.primary_user_agent": randomUUID(), // clients with equal options would share a connection
       "grpc.max_receive_message_length": -1,
     },
   });

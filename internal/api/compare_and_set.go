@@ -42,6 +42,7 @@ const (
 // guard says how the node has checked one step for a deletion.
 type guard struct {
 	mustExist   string // the path, if the guard's own step requires a file there
+	rev         int64  // the revision in the client's step
 	step        int32
 	isAppended  bool // the guard has a step of its own
 	isReplaced  bool // the file is known to be deleted, so the client's step has become a check that must fail
@@ -120,7 +121,7 @@ func planGuards(v store.View, user *rights.User, steps []store.Step) (checks []s
 	for n, i := range guarded {
 		s := &steps[i]
 		isMissing, known := v.IsMissingSince(s.Path, s.Rev)
-		g := guard{step: int32(i), isAppended: n < room, isForgotten: !known}
+		g := guard{rev: s.Rev, step: int32(i), isAppended: n < room, isForgotten: !known}
 		if g.isAppended && isMissing {
 			checks = append(checks, store.Step{Kind: store.Check, Path: s.Path, Rev: store.Missing})
 		} else if g.isAppended {
@@ -154,7 +155,9 @@ func firstFailure(v store.View, rev int64, guards []guard, err error) error {
 		if g.mustExist == "" || int(g.step) >= at.Step {
 			continue
 		}
-		if _, fileRev := before.Get(g.mustExist); fileRev == store.Missing {
+		// The plan of a retry can require a file that was created after rev, so only a deletion counts.
+		stayedMissing, known := before.IsMissingSince(g.mustExist, g.rev)
+		if _, fileRev := before.Get(g.mustExist); fileRev == store.Missing && known && !stayedMissing {
 			return g.err()
 		}
 	}

@@ -113,6 +113,18 @@ func TestFirstFailedStepIsBlamedAfterAStalePlan(t *testing.T) {
 	})
 }
 
+// The plan of a retry sees a file that did not exist yet at the first attempt.
+func TestRetryBlamesNoFileThatWasCreatedLater(t *testing.T) {
+	atBothPorts(t, "", func(t *testing.T, n *recorder, send func(write) string) {
+		rev := n.Tree.View().Applied()
+		assert.Equal(t, "ok", send(only(set("/app/dir/x"))))
+		w := only(step{"set", "/app/new", rev, ""}, step{"set", "/app/dir/x", rev, ""}).withID()
+		assert.Equal(t, "REV_MISMATCH step 2", send(w))
+		assert.Equal(t, "ok", send(only(set("/app/new"))))
+		assert.Equal(t, "REV_MISMATCH step 2", send(w))
+	})
+}
+
 func TestTakenLocksWaitForTheirHolder(t *testing.T) {
 	const (
 		holder, waiter = "HHHHHHHHHHHHHHHHHHHHHHHHHH", "WWWWWWWWWWWWWWWWWWWWWWWWWW"

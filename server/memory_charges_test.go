@@ -84,7 +84,9 @@ func TestChargeOfWatch(t *testing.T) {
 		for served := range h.conns() {
 			poll.Until(t, "the client is stalled", func() bool { return served.blocked.Load() == maxWorkers })
 		}
-		h.node.write(t, writes[0])
-		poll.Until(t, "the watches are blocked", func() bool { return runtime.NumGoroutine() > watches })
+		poll.Until(t, "the watches are blocked", func() bool {
+			h.node.write(t, writes[0]) // Repeat it: if the socket's buffer has grown, watches have sent it and sleep.
+			return runtime.NumGoroutine() > watches
+		})
 	})
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/ha/doozer/internal/rights/access"
+	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	doozerd "github.com/ha/doozer/peer"
 	"github.com/ha/doozer/proto/secure"
@@ -97,5 +99,37 @@ func TestStartSendsRequestsTogether(t *testing.T) {
 		dialClient(t, Config{TLS: Files{CA: ca.File()}, Secret: secret, DialContext: dial}, addr)
 		synctest.Wait()
 		assert.Equal(t, int32(5), counter.writes.Load())
+	})
+}
+
+// A client that dials the wrong port sends no secret there, even if that server has a certificate from the same CA.
+func TestOtherTLSServerGetsNoSecret(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const secret = "a-secret-of-the-whole-cluster"
+		ca := securetest.New(t, "ca")
+		files := ca.Node(t)
+		pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+		assert.Equal(t, nil, err)
+		l, err := netenv.Listen(virtual.Context(t), "127.0.0.1:0")
+		assert.Equal(t, nil, err)
+		received := make(chan string, 1)
+		go func() {
+			defer close(received)
+			nc, err := l.Accept()
+			l.Close()
+			if err != nil {
+				return
+			}
+			defer nc.Close()
+			request := make([]byte, 1024)
+			n, _ := tls.Server(nc, &tls.Config{Certificates: []tls.Certificate{pair}}).Read(request)
+			received <- string(request[:n])
+		}()
+
+		cfg := Config{TLS: Files{CA: ca.File()}, Secret: secret, DialContext: virtual.Dialer(t)}
+		_, err = cfg.Dial(shortContext(t), l.Addr().String())
+		assert.T(t, errors.Is(err, ErrUnreachable), err)
+		request := <-received
+		assert.T(t, request != "" && !strings.Contains(request, secret), request)
 	})
 }

@@ -125,6 +125,13 @@ func (k *keys) handshake(ctx context.Context, nc net.Conn, addr string, hints ..
 	return conn, nil
 }
 
+// ReachesNode reports whether nc has TLS, and its server has chosen Doozer's protocol by ALPN. A certificate does
+// not show that: another server on the same host may have one from the same CA.
+func ReachesNode(nc net.Conn) bool {
+	conn, ok := nc.(*tls.Conn)
+	return ok && conn.ConnectionState().NegotiatedProtocol == protocol
+}
+
 // explainError adds to a handshake error what the user has to change.
 func explainError(err error) error {
 	unknown, isUnknown := errors.AsType[x509.UnknownAuthorityError](err)

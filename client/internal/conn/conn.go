@@ -58,6 +58,7 @@ type Conn struct {
 	frames  *proto.Conn
 	addr    string          // the address that was dialed
 	id      string          // the node's id, once known
+	isNode  bool            // the TLS handshake has shown that the server is a node
 	Cluster *Cluster        // the node's cluster; changed with mu held
 	ended   chan struct{}   // closed when err is set
 	wake    chan<- struct{} // gets a token when err, heard, sick, late or crowded changes; may be nil

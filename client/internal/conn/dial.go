@@ -115,7 +115,7 @@ func (d *dialer) openConn(ctx context.Context, nc net.Conn, addr string) (_ *Con
 		wait.NextStep(ctx)
 	}
 	cn := newConn(nc, addr, d.wake)
-	cn.secrets = d.secrets
+	cn.secrets, cn.isNode = d.secrets, secure.ReachesNode(nc)
 	return cn, nil
 }
 
@@ -142,7 +142,7 @@ func (d *dialer) handshake(ctx context.Context, cn *Conn, identified func()) (cl
 	cn.Cluster = new(Cluster)
 	cn.mu.Unlock()
 	self, secret := selfCall(d.cfg.Journal), d.secret.Load()
-	logsInAtOnce := d.mayLogInAtOnce()
+	logsInAtOnce := d.mayLogInAtOnce(cn)
 	var refused error
 	if logsInAtOnce {
 		cn.queueCall(ctx, self)
@@ -175,10 +175,10 @@ func (d *dialer) handshake(ctx context.Context, cn *Conn, identified func()) (cl
 }
 
 // mayLogInAtOnce reports whether a handshake sends the secret without waiting for the node's id, which saves
-// a round trip. That takes TLS: without it, only the first answer shows that the other end is a node, and
-// accepts a plain connection. A journal's writer and a client that moves may refuse a node by that answer.
-func (d *dialer) mayLogInAtOnce() bool {
-	return d.cfg.TLS != (secure.Files{}) && d.cfg.Journal == "" && !d.hasConnected()
+// a round trip. TLS must have shown that the server is a node, since another server may log what it receives.
+// A journal's writer and a client that moves wait, because they may refuse a node by its first answer.
+func (d *dialer) mayLogInAtOnce(cn *Conn) bool {
+	return cn.isNode && d.cfg.Journal == "" && !d.hasConnected()
 }
 
 // logIn presents the secret, if there is one.

@@ -95,9 +95,8 @@ def check_start(db: doozer.Client, keep: Callable[[Any], Any]) -> None:
     until(lambda: len(carried(db)) == 3)
     assert [(call.args[0], call.args[2].get("Doozer-Check")) for call in opened.call_args_list] == [("/v1/watch", "1")]
 
-    (stream,), rev = db._sharing.streams.values(), admin.get(server.path).rev
-    globals().get("ON_LOOP", lambda call: call())(stream.gathered.set)  # ends the wait that this check has prolonged
-    assert all(server.path in mirror.wait(rev) for mirror in mirrors)
+    rev = admin.get(server.path).rev
+    assert all(server.path in mirror.wait(rev) for mirror in mirrors)  # Only wait can open the stream before the timeout.
     assert [call.args[0] for call in opened.call_args_list] == ["/v1/watch", "/v1/watches"]
 
 

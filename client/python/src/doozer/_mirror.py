@@ -590,6 +590,8 @@ class BaseMirror:
         check_rev(rev)
         limit = wait_limit(self._client.timeout if timeout is None else timeout)
         self._check()
+        if self._latest.rev < rev:
+            self._client._sharing.end_gathering()
         process = os.getpid()
         with self._changed:
             if not await self._until(lambda: max(self._view.rev, self._latest.rev) >= rev or self._forbidden, limit):

@@ -120,6 +120,12 @@ class Sharing:
         finally:
             self.gather_until = time.monotonic() + pause
 
+    def end_gathering(self) -> None:
+        """Let the streams that wait for further watches open now, because a caller waits for their events."""
+        for stream in list(self.streams.values()):
+            if stream.is_at_home and not stream.gathered.is_set:
+                stream.gathered.set()
+
     def note_refusal(self) -> None:
         """Note that a node is too full for a shared stream, or that a proxy forbids it."""
         self._refused_at = time.monotonic()

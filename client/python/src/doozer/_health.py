@@ -241,8 +241,9 @@ def _failure_in(result: object) -> str | None:
     """Return why the result of a check does not show that the service works, or None if it does."""
     if result is None or isinstance(result, bool):
         return "the check returned false" if result is False else None
-    subprocess = sys.modules.get("subprocess")  # A check that runs a command has imported it, and other programs save the import.
-    if subprocess and isinstance(result, subprocess.CompletedProcess):
+    # A check that runs a command has imported subprocess, and other programs save that import. Another thread may be in the middle of it.
+    subprocess = sys.modules.get("subprocess")
+    if subprocess and hasattr(subprocess, "CompletedProcess") and isinstance(result, subprocess.CompletedProcess):
         return f"the command of the check exited with status {result.returncode}" if result.returncode else None
     status = getattr(result, "status_code", None) or getattr(result, "status", None)
     is_ok = getattr(result, "ok", 200 <= status < 300 if isinstance(status, int) else None)

@@ -96,6 +96,10 @@ before = {*sys.modules}
 import doozer
 assert not {"asyncio", "http.client", "subprocess"} & (sys.modules.keys() - before)
 assert {*doozer.__all__} <= {*dir(doozer)} and not hasattr(doozer, "AsyncNothing")
+import types
+sys.modules["subprocess"] = types.ModuleType("subprocess")  # as while another thread imports it
+assert doozer._health._failure_in(types.SimpleNamespace(status=200)) is None
+del sys.modules["subprocess"]
 from doozer import *
 print(AsyncClient is doozer.AsyncClient and "all is well")`)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json/jsontext"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
@@ -46,9 +47,9 @@ func encodeWholeFiles(part walkPart[store.File], parsed bool) encodedJSON {
 func appendWholeFile(b []byte, f *store.File, parsed bool) []byte {
 	b = appendTextMember(b, `{"path":`, f.Path)
 	b = strconv.AppendInt(append(b, `,"rev":`...), f.Rev, 10)
-	if withText, err := jsontext.AppendQuote(append(b, `,"value":`...), f.Value); err == nil {
-		b = withText
-	} else { // The value is not UTF-8.
+	if utf8.Valid(f.Value) {
+		b = appendTextMember(b, `,"value":`, f.Value)
+	} else {
 		b = append(base64.StdEncoding.AppendEncode(append(b, `,"base64":"`...), f.Value), '"')
 	}
 	if parsed {
@@ -65,7 +66,7 @@ func appendWholeFile(b []byte, f *store.File, parsed bool) []byte {
 }
 
 // appendTextMember appends a prefix, and then text as a JSON string.
-func appendTextMember(b []byte, prefix, text string) []byte {
+func appendTextMember[T string | []byte](b []byte, prefix string, text T) []byte {
 	b, _ = jsontext.AppendQuote(append(b, prefix...), text) // It replaces invalid UTF-8, as encoding/json does.
 	return b
 }

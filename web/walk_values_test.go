@@ -18,6 +18,10 @@ import (
 func TestWholeFileEqualsItsChange(t *testing.T) {
 	at := time.Date(2030, 1, 2, 3, 4, 5, 6e7, time.UTC)
 	values := []string{"", "a:80", `{"host":"a","tags":["<b>"]}`, "\"\\\x00\n\x7f<é\u2028😀", "text, and then \xff"}
+	values = append(values, "\ufffd", "\xed\xa0\x80", "\xc0\x80", "\xf4\x90\x80\x80", "cut \xe2\x82")
+	for b := range 256 {
+		values = append(values, string([]byte{byte(b)}))
+	}
 	for _, from := range []origin.Origin{{}, {Time: at}, {Time: at, Author: "a\"\xff@10.0.0.1"}} {
 		for _, value := range values {
 			for _, parsed := range []bool{false, true} {
@@ -36,6 +40,13 @@ func TestWholeFileEqualsItsChange(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Quoting a binary value before it proves invalid would take up to six times its size.
+func TestBinaryFileNeedsOnlyRoomForBase64(t *testing.T) {
+	f := store.File{Path: "/a", Rev: 7, Value: append(make([]byte, 3000), 0xff)}
+	room := make([]byte, 0, 4004+fileOverhead)
+	assert.Equal(t, 0.0, testing.AllocsPerRun(100, func() { appendWholeFile(room, &f, false) }))
 }
 
 func BenchmarkWalkWithValues(b *testing.B) {

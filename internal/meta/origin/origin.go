@@ -14,7 +14,8 @@
 //     AddTime. peer/internal/bootstrap and peer/internal/membership build an Origin themselves.
 //  3. Add it to JSON and ToJSON. HTTP and `doozer watch -o json` print that. The web UI receives it, and
 //     shows the fields that web/static/filehistory.js names. `doozer-backup log` has a form of its own,
-//     in printChange (cmd/doozer-backup/inspect.go).
+//     in printChange (cmd/doozer-backup/inspect.go), and so has a walk with values, in appendWholeFile
+//     (web/walk_values.go).
 //  4. Add it to client.Event: in newEventFrom (client/watch.go), and in setEvent (client/view.go), which
 //     needs Of for it. The clients for Python and TypeScript keep only path, value and revision, in
 //     their type Change.

@@ -100,7 +100,7 @@ type Conn struct {
 	valueBytes    int                   // total bytes of the values in open requests
 	largeWrites   int                   // the number of open requests with at least largeValues bytes
 	lastTag       int32                 // the most recently assigned tag
-	lastAnswered  int32                 // the tag of the latest answer
+	maxAnswered   int32                 // the highest tag that was answered since the tags began at 1; <= lastTag
 	flushing      bool                  // a goroutine is about to flush the queued output
 	room          chan struct{}         // closed when more output may be queued; nil if no sender waits for that
 	progressAsked bool                  // a PROGRESS request is open, or the node has refused one
@@ -248,7 +248,7 @@ func (c *Conn) sendError() error {
 func (c *Conn) nextTag() int32 {
 	for {
 		if c.lastTag == math.MaxInt32 {
-			c.lastTag = 0
+			c.lastTag, c.maxAnswered = 0, 0
 		}
 		c.lastTag++
 		if _, used := c.requests[c.lastTag]; !used {
@@ -404,6 +404,7 @@ func (c *Conn) readAnswers() error {
 		if err != nil {
 			return err
 		}
+		next = proto.Answer{} // it would keep a large input buffer in memory
 	}
 }
 
@@ -419,18 +420,20 @@ func (c *Conn) decodeAnswer(a *proto.Answer) (ok bool, _ error) {
 	return true, nil
 }
 
-// hasAnsweredAfter reports whether the latest answer is to a request that was sent after the one with a tag.
+// hasAnsweredAfter reports whether the node has answered a request that was sent after the one with a tag.
 func (c *Conn) hasAnsweredAfter(tag int32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return tag < c.lastAnswered && c.lastAnswered <= c.lastTag
+	return tag < c.maxAnswered
 }
 
 // deliverAnswer passes an answer to its request. Answers to cancelled requests are dropped. For
 // isFollowed, see Reply.isFollowed.
 func (c *Conn) deliverAnswer(a *proto.Answer, now reconnect.Time, isFollowed bool) {
 	c.mu.Lock()
-	c.lastAnswered = a.Tag
+	if a.Tag <= c.lastTag { // a higher tag is from before the tags wrapped around
+		c.maxAnswered = max(c.maxAnswered, a.Tag)
+	}
 	cluster := c.Cluster
 	p, ok := c.requests[a.Tag]
 	// The first answer to a FOLLOW can name a revision in the future.

@@ -31,6 +31,18 @@ func TestTagsWrapAround(t *testing.T) {
 	assert.Equal(t, int32(3), c.nextTag())
 }
 
+// An answer to an older request, such as a change for a watch, does not hide that a newer one was answered.
+func TestHasAnsweredAfter(t *testing.T) {
+	c := &Conn{lastTag: math.MaxInt32, Cluster: new(Cluster)}
+	c.deliverAnswer(&proto.Answer{Tag: 3}, 0, false)
+	c.deliverAnswer(&proto.Answer{Tag: 2}, 0, false)
+	assert.T(t, c.hasAnsweredAfter(2) && !c.hasAnsweredAfter(3))
+
+	wrapped := c.nextTag()
+	c.deliverAnswer(&proto.Answer{Tag: 2}, 0, false)
+	assert.T(t, !c.hasAnsweredAfter(wrapped))
+}
+
 // A renewal does not compete with large writes for room in the output.
 func TestRenewalPassesWaitingSenders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

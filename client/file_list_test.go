@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -68,6 +69,25 @@ func TestFileList(t *testing.T) {
 		if view.Len() > 0 {
 			assert.T(t, checkedHeight(t, view.files.root) <= 4)
 		}
+	}
+}
+
+// A view keeps its files while later views split, shrink and drop the branches that it shares with them.
+func TestOldViewsStayUnchanged(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	views, wanted := []*View{numberedFiles(250)}, [][]File{}
+	for rev := int64(2); rev < 100; rev++ {
+		old := views[len(views)-1]
+		wanted = append(wanted, slices.Collect(old.All()))
+		var changes []Event
+		for i, del := r.IntN(500), r.IntN(2) == 0; len(changes) == 0 || r.IntN(30) > 0; i++ {
+			changes = append(changes, Event{Path: fmt.Sprintf("/d/%06d", i), Rev: rev, Del: del})
+		}
+		views = append(views, old.withChanges(changes))
+	}
+	for i, want := range wanted {
+		assert.T(t, reflect.DeepEqual(want, slices.Collect(views[i].All())) && views[i].Len() == len(want), i)
+		checkedHeight(t, views[i].files.root)
 	}
 }
 

@@ -249,6 +249,61 @@ func TestMirrorNeedsItsWatch(t *testing.T) {
 	assert.T(t, errors.Is(err, ErrFull), err)
 }
 
+// A node fails after it has sent a change and a part of the files. The mirror gets the rest of both from another.
+func TestMirrorStartsAcrossFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, c := threeNodes(t, func(a *fakeMember) { a.answer = answerOneAtATime })
+		defer c.Close()
+		first := c.conns.Current().Inspect().Addr
+		go func() {
+			synctest.Wait()
+			w.do(first, func(a *fakeMember) { a.refuse = true })
+			w.cut(first)
+		}()
+		m := startMirror(t, c, "/m/*")
+		view, err := m.Next(shortContext(t), 6)
+		assert.Equal(t, nil, err)
+		assert.Equal(t, []string{"change6", "change7", "file0", "file1"}, view.namesIn("/m"))
+	})
+}
+
+// answerOneAtATime plays a node at revision 5, with two files in /m. Each walk and watch gets only its next answer.
+func answerOneAtATime(q *proto.Request) []*proto.Response {
+	switch {
+	case q.GetVerb() == proto.Request_REV:
+		r := answerTo(q, 3)
+		r.Rev = new(int64(5))
+		return []*proto.Response{r}
+	case q.GetPath() != "/m/*":
+		return nil
+	case q.GetVerb() == proto.Request_WATCH:
+		return []*proto.Response{eventFor(q, 5, fmt.Sprint("/m/change", q.GetRev()), "x", q.GetRev())}
+	case q.GetOffset() == 0:
+		return []*proto.Response{eventFor(q, 5, "/m/file0", "x", 2)}
+	}
+	return []*proto.Response{eventFor(q, 5, fmt.Sprint("/m/file", q.GetOffset()), "x", 2), answerTo(q, 2)}
+}
+
+// A mirror whose listing is refused cancels its watch.
+func TestMirrorCancelsWatchOfFailedStart(t *testing.T) {
+	c, p := pipeClient(t)
+	cancelled := make(chan bool, 1)
+	go func() {
+		defer close(cancelled)
+		serveRev(p, 5)
+		watch := p.expect(proto.Request_WATCH)
+		p.send(refusalOf(p.expect(proto.Request_WALK), proto.Response_TOO_LATE, ""))
+		serveRev(p, 9)
+		cancelled <- p.expect(proto.Request_CANCEL).GetOtherTag() == watch.GetTag()
+		watch = p.expect(proto.Request_WATCH)
+		p.send(refusalOf(p.expect(proto.Request_WALK), ErrPermission.Code, ErrPermission.Detail))
+		cancelled <- p.expect(proto.Request_CANCEL).GetOtherTag() == watch.GetTag() && watch.GetRev() == 10
+	}()
+	_, err := c.Mirror(shortContext(t), "/m/*")
+	assert.T(t, errors.Is(err, ErrPermission), err)
+	assert.T(t, <-cancelled && <-cancelled)
+}
+
 // A mirror reads large files with one request, and with one more if it was slower than the node.
 func TestMirrorLoadsInFewRequests(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -474,10 +474,10 @@ func (c *Client) readFilesAt(ctx context.Context, from *conn.Cluster, files sele
 		}
 	}
 
-	cur := &filesCursor{listCursor: listCursor{
+	cur := &filesCursor{
 		verb: proto.Request_WALK, path: files.glob, opts: []ReadOption{At(rev)}, noMove: true,
 		place: files.place, onDisk: files.onDisk, instances: files.instances,
-	}}
+	}
 	switch {
 	case files.instances: // an old node would ignore the field in a WALK
 		cur.verb = proto.Request_LIST

@@ -108,11 +108,11 @@ func BenchmarkDiscoveryChange(b *testing.B) {
 				for i := range n {
 					all = append(all, instanceEvent(fmt.Sprint(i), "10.0.0.1:80"))
 				}
-				view, lister := new(View).withChanges(all), &instanceLister{prefix: "/services/web/"}
+				view := new(View).withChanges(all)
 				b.ReportAllocs()
 				for i := 0; b.Loop(); i = (i + 1) % n {
 					view = view.withChanges(all[i : i+1])
-					if state := (&serviceState{files: view.files, lister: lister}); use == "pick" {
+					if state := (&serviceState{files: view.files, prefix: "/services/web/"}); use == "pick" {
 						state.pick(func(int64) int64 { return int64(i) }, nil)
 					} else {
 						state.allInstances()

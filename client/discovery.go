@@ -125,13 +125,13 @@ func (d *Discovery) Close() { d.mirror.Close() }
 
 // discoveryOptions returns the options of the mirror of a new Discovery.
 func discoveryOptions(glob string) mirrorOptions {
-	checker := &serviceChecker{lister: &instanceLister{prefix: strings.TrimSuffix(glob, "*")}, isFirst: true}
+	checker := &serviceChecker{prefix: strings.TrimSuffix(glob, "*"), isFirst: true}
 	return mirrorOptions{check: MirrorCheck[*serviceState](checker.checkView).untyped, instances: true}
 }
 
 // serviceChecker checks the states of one Discovery's mirror. It warns of each unusable value only once.
 type serviceChecker struct {
-	lister  *instanceLister
+	prefix  string   // the service's directory, with a final slash
 	checked fileList // the files of the previous state
 	isFirst bool     // no state from a node has been checked yet
 }
@@ -155,5 +155,5 @@ func (c *serviceChecker) checkView(ctx context.Context, view *View) (*serviceSta
 		}
 	}
 	c.checked = view.files
-	return &serviceState{files: view.files, lister: c.lister}, nil
+	return &serviceState{files: view.files, prefix: c.prefix}, nil
 }

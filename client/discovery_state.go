@@ -5,7 +5,6 @@ import (
 	"math"
 	"path"
 	"slices"
-	"strings"
 	"sync"
 )
 
@@ -53,7 +52,7 @@ func (t instanceTally) ticketsOf(rank int32) int64 {
 // serviceState is the instances of one state of a service.
 type serviceState struct {
 	files  fileList
-	lister *instanceLister
+	prefix string // the service's directory, with a final slash
 
 	allOnce, activeOnce sync.Once
 	all, active         []Instance // use the methods allInstances and activeInstances
@@ -68,7 +67,7 @@ func (s *serviceState) pick(draw func(n int64) int64, except []Instance) (Instan
 	var skipped []ticketRange
 	all := s.tally()
 	for _, in := range except {
-		if first, count := s.ticketsAt(s.lister.prefix+in.Name, all.best); count > 0 {
+		if first, count := s.ticketsAt(s.prefix+in.Name, all.best); count > 0 {
 			skipped = append(skipped, ticketRange{first, count})
 		}
 	}
@@ -120,9 +119,13 @@ func (s *serviceState) holderOf(ticket int64, best int32) *File {
 	}
 }
 
-// allInstances returns the usable instances.
+// allInstances returns the usable instances. The list has no spare capacity, because callers may append to it.
 func (s *serviceState) allInstances() []Instance {
-	s.allOnce.Do(func() { s.all = s.lister.listInstances(s.files) })
+	s.allOnce.Do(func() {
+		if best := s.tally().best; best != noRank {
+			s.all = slices.Clip(s.files.root.appendInstances(make([]Instance, 0, s.files.n), best))
+		}
+	})
 	return s.all
 }
 
@@ -137,58 +140,33 @@ func (s *serviceState) activeInstances() []Instance {
 	return s.active
 }
 
-// instanceLister builds the lists of one Discovery. It copies the unchanged instances from the previous list, which
-// is several times as fast as collecting them from their files.
-type instanceLister struct {
-	prefix string // the service's directory, with a final slash
-
-	mu    sync.Mutex
-	files fileList   // the files of the previous list
-	list  []Instance // the previous list
-	best  int32      // the rank of the active instances in list
-	count int        // the number of active instances in list
+// leafInstances are the usable instances of a branch whose children are files.
+type leafInstances struct {
+	best int32 // the active rank, by which list marks its standbys
+	list []Instance
 }
 
-// listInstances lists the usable instances among files. The list has no spare capacity, because callers may
-// append to it.
-func (l *instanceLister) listInstances(files fileList) []Instance {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.count == 0 || !l.updateList(files) {
-		l.files, l.list, l.best, l.count = fileList{}, nil, fileNode{branch: files.root}.tally().best, 0
-		l.updateList(files)
+// appendInstances appends the usable instances below a branch. best is the active rank. Each lowest branch keeps
+// its instances, since copying them is several times as fast as collecting them from the files. Those slices never
+// reach the program, so a list that it sorts does not affect later lists.
+func (b *fileBranch) appendInstances(list []Instance, best int32) []Instance {
+	if b.children[0].branch != nil {
+		for _, child := range b.children {
+			list = child.branch.appendInstances(list, best)
+		}
+		return list
 	}
-	return l.list
-}
-
-// updateList replaces the previous list by that of files. It returns false if the new list is wrong, because
-// another rank is the lowest now. mu is held.
-func (l *instanceLister) updateList(files fileList) bool {
-	list, rest := make([]Instance, 0, files.n), l.list
-	for old, f := range pairsThatDiffer(&l.files, &files) {
-		n, found := slices.BinarySearchFunc(rest, path.Base(cmp.Or(f, old).Path), func(in Instance, name string) int {
-			return strings.Compare(in.Name, name)
-		})
-		if list, rest = append(list, rest[:n]...), rest[n:]; found {
-			if !rest[0].Standby {
-				l.count--
+	known := b.instances.Load()
+	if known == nil || known.best != best {
+		known = &leafInstances{best, make([]Instance, 0, len(b.children))}
+		for _, child := range b.children {
+			if child.tally().best != noRank {
+				known.list = append(known.list, newInstance(child.first, best))
 			}
-			rest = rest[1:]
 		}
-		switch t := (fileNode{first: f}).tally(); {
-		case t.best == noRank:
-			continue
-		case t.best < l.best:
-			return false
-		case t.best == l.best:
-			l.count++
-		}
-		list = append(list, newInstance(f, l.best))
+		b.instances.Store(known)
 	}
-	if l.files, l.list = files, slices.Clip(append(list, rest...)); l.count == 0 {
-		l.list = nil
-	}
-	return l.count > 0
+	return append(list, known.list...)
 }
 
 // newInstance returns the instance of a usable file. best is the active rank.

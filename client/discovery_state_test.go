@@ -34,7 +34,7 @@ func plainInstances(view *View) (all, active []Instance) {
 
 // The lists and picks of a large service are right after random changes, in whatever order its states are read.
 func TestServiceStates(t *testing.T) {
-	r, lister := rand.New(rand.NewPCG(3, 4)), &instanceLister{prefix: "/services/web/"}
+	r := rand.New(rand.NewPCG(3, 4))
 	views := []*View{new(View)}
 	for range 150 {
 		var changes []Event
@@ -47,10 +47,11 @@ func TestServiceStates(t *testing.T) {
 		views = append(views, views[len(views)-1].withChanges(changes))
 
 		view := views[max(len(views)-1-r.IntN(3), 0)]
-		state := &serviceState{files: view.files, lister: lister}
+		state := &serviceState{files: view.files, prefix: "/services/web/"}
 		all, active := plainInstances(view)
 		assert.T(t, reflect.DeepEqual(active, state.activeInstances()) && reflect.DeepEqual(all, state.allInstances()))
 		assert.T(t, cap(state.all) == len(all) && cap(state.active) == len(active))
+		slices.Reverse(state.all) // a program that reorders its list affects neither picks nor later lists
 
 		except := slices.DeleteFunc(slices.Clone(all), func(Instance) bool { return r.IntN(100) > 0 })
 		var tickets []string
@@ -72,7 +73,7 @@ func TestServiceStates(t *testing.T) {
 // A program that only picks pays for no list.
 func TestPickBuildsNoList(t *testing.T) {
 	view := new(View).withChanges([]Event{instanceEvent("a", "a:1"), instanceEvent("b", "b:1")})
-	state := &serviceState{files: view.files, lister: &instanceLister{prefix: "/services/web/"}}
+	state := &serviceState{files: view.files, prefix: "/services/web/"}
 	var picked Instance
 	assert.Equal(t, 0.0, testing.AllocsPerRun(10, func() { picked, _ = state.pick(func(int64) int64 { return 1 }, nil) }))
 	assert.T(t, picked.Address == "b:1" && state.all == nil, picked)

@@ -25,8 +25,9 @@ type fileNode struct {
 
 // fileBranch is an inner node of a fileList.
 type fileBranch struct {
-	children []fileNode                    // from 1 to maxChildren nodes of equal height
-	tally    atomic.Pointer[instanceTally] // caches the result of fileNode.tally
+	children  []fileNode                    // from 1 to maxChildren nodes of equal height
+	tally     atomic.Pointer[instanceTally] // caches the result of fileNode.tally
+	instances atomic.Pointer[leafInstances] // caches a part of the result of appendInstances
 }
 
 // maxChildren is the maximum number of children of a branch.

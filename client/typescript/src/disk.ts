@@ -45,6 +45,8 @@ const abandoned = 600_000; // A temporary file that is older than this many mill
  */
 export async function importBuiltin(name: string) {
   const { process } = globalThis as { process?: { getBuiltinModule?(name: string): unknown } };
+  // Jest gives each test a copy of `process`. The built-in module may be the original, whose `env` names the user's real cluster.
+  if (name === "node:process" && process?.getBuiltinModule) return process;
   return process?.getBuiltinModule?.(name) ?? (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)).default;
 }
 

@@ -17,8 +17,9 @@ for (const name of readdirSync(`${folder}/dist/cjs`).filter((file) => file.endsW
 // Node.js itself gets the ES module also from `require`.
 assert.equal(require("doozer-client").Client, modern.Client);
 
-delete process.env.DOOZER_CLIENT_FILE;
-process.env.DOOZER_URI = process.argv[2];
+// Jest gives a test a copy of `process`. The client must read the copy's variables, and not those of the user's shell.
+process.env.DOOZER_CLIENT_FILE = "the-real-cluster.client";
+globalThis.process = Object.create(process, { env: { value: { DOOZER_URI: process.argv[2] } } });
 for (const [own, twin] of [[common, modern], [modern, common]]) {
   const db = await own.Client.fromFile(undefined, { timeout: 60_000 });
   await db.mirror("/a/*", { save: "copy.json" });

@@ -43,6 +43,11 @@ type everydayJob struct {
 const (
 	briefRest = 20 * time.Millisecond
 	rareRest  = 300 * time.Millisecond
+
+	// A start returns before a library has done all its work: Doozer's open the stream of their mirrors 20 ms
+	// later in Python and TypeScript. These pauses put that work into the CPU time of its own run.
+	startRest = 100 * time.Millisecond
+	crowdRest = 500 * time.Millisecond // after many starts at once
 )
 
 // everydayGoal is the goal of a job that has none of its own.
@@ -65,10 +70,10 @@ func goJobs() []everydayJob {
 		{Kind: mirrorJob, Programs: 1000, Files: 1000, runs: 10, rest: briefRest},
 		{Kind: namesJob, Programs: 300, Instances: 100, runs: 10, rest: briefRest, isSummarized: true},
 		{Kind: namesJob, Programs: 300, Instances: 1000, runs: 7, rest: briefRest},
-		{Kind: startJob, Programs: 1, Files: 100, Instances: 20, runs: 15, rest: briefRest, isSummarized: true},
-		{Kind: startJob, Programs: 1, Files: 1000, Instances: 200, runs: 15, rest: briefRest},
-		{Kind: startJob, Programs: 200, Files: 100, Instances: 20, runs: 1, isSummarized: true},
-		{Kind: startJob, Programs: 200, Files: 1000, Instances: 200, runs: 1},
+		{Kind: startJob, Programs: 1, Files: 100, Instances: 20, runs: 15, rest: startRest, isSummarized: true},
+		{Kind: startJob, Programs: 1, Files: 1000, Instances: 200, runs: 15, rest: startRest},
+		{Kind: startJob, Programs: 200, Files: 100, Instances: 20, runs: 1, rest: crowdRest, isSummarized: true},
+		{Kind: startJob, Programs: 200, Files: 1000, Instances: 200, runs: 1, rest: crowdRest},
 		{Kind: lockJob, Programs: 1, Each: 100, runs: 1, isSummarized: true},
 		{Kind: lockJob, Programs: 16, Each: 10, runs: 1, goal: 3},
 		{Kind: lockJob, Programs: 200, Each: 1, runs: 1, goal: 3, isSummarized: true},
@@ -90,10 +95,10 @@ func scriptJobs() []everydayJob {
 		{Kind: mirrorJob, Programs: 100, Files: 1000, runs: 7, rest: briefRest},
 		{Kind: namesJob, Programs: 30, Instances: 100, runs: 5, rest: briefRest},
 		{Kind: namesJob, Programs: 30, Instances: 1000, runs: 5, rest: briefRest},
-		{Kind: startJob, Programs: 1, Files: 100, Instances: 20, runs: 7, rest: briefRest, isSummarized: true},
-		{Kind: startJob, Programs: 1, Files: 1000, Instances: 200, runs: 5, rest: briefRest},
-		{Kind: startJob, Programs: 20, Files: 100, Instances: 20, runs: 1},
-		{Kind: startJob, Programs: 20, Files: 1000, Instances: 200, runs: 1},
+		{Kind: startJob, Programs: 1, Files: 100, Instances: 20, runs: 7, rest: startRest, isSummarized: true},
+		{Kind: startJob, Programs: 1, Files: 1000, Instances: 200, runs: 5, rest: startRest},
+		{Kind: startJob, Programs: 20, Files: 100, Instances: 20, runs: 1, rest: crowdRest},
+		{Kind: startJob, Programs: 20, Files: 1000, Instances: 200, runs: 1, rest: crowdRest},
 		{Kind: lockJob, Programs: 1, Each: 40, runs: 1},
 		{Kind: lockJob, Programs: 4, Each: 10, runs: 1},
 		{Kind: lockJob, Programs: 20, Each: 2, runs: 1},

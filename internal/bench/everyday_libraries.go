@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -28,7 +31,7 @@ type everydayProgram interface {
 	waitForFile(ctx context.Context, path string) (following, error)
 	// mirror keeps a copy of a directory, and follows one file's value in that copy.
 	mirror(ctx context.Context, dir, path string) (files int, _ following, _ error)
-	// discover keeps the instances of a service, and follows their number.
+	// discover keeps a list of a service's instances with their addresses, and follows its length.
 	discover(ctx context.Context, service string) (instances int, _ following, _ error)
 	// register lists an instance, with a session of its own.
 	register(ctx context.Context, service, name string) (leave undo, _ error)
@@ -217,25 +220,31 @@ func (c etcdClient) waitForFile(ctx context.Context, path string) (following, er
 	return c.watchFile(ctx, path)
 }
 
-// followPrefix keeps a map of the keys in dir. After each batch of changes, it passes on what show returns.
-func (c etcdClient) followPrefix(ctx context.Context, dir string, show func(map[string]string) string) (int, following, error) {
+// followPrefix keeps a map of the keys in dir with their decoded values. After each batch of changes, it
+// passes on what show returns.
+func (c etcdClient) followPrefix(ctx context.Context, dir string, decode func([]byte) (string, error),
+	show func(map[string]string) string) (map[string]string, following, error) {
 	first, err := c.Get(ctx, dir+"/", clientv3.WithPrefix())
 	if err != nil {
-		return 0, nil, err
+		return nil, nil, err
 	}
 	all := make(map[string]string, len(first.Kvs))
 	for _, kv := range first.Kvs {
-		all[string(kv.Key)] = string(kv.Value)
+		if all[string(kv.Key)], err = decode(kv.Value); err != nil {
+			return nil, nil, err
+		}
 	}
 	changes := c.Watch(ctx, dir+"/", clientv3.WithPrefix(), clientv3.WithRev(first.Header.Revision+1))
-	return len(all), func(changed func(string)) error {
+	return all, func(changed func(string)) error {
 		for r := range changes {
 			if err := r.Err(); err != nil {
 				return err
 			}
 			for _, ev := range r.Events {
-				if all[string(ev.Kv.Key)] = string(ev.Kv.Value); ev.Type == clientv3.EventTypeDelete {
+				if ev.Type == clientv3.EventTypeDelete {
 					delete(all, string(ev.Kv.Key))
+				} else if all[string(ev.Kv.Key)], err = decode(ev.Kv.Value); err != nil {
+					return err
 				}
 			}
 			changed(show(all))
@@ -245,11 +254,29 @@ func (c etcdClient) followPrefix(ctx context.Context, dir string, show func(map[
 }
 
 func (c etcdClient) mirror(ctx context.Context, dir, path string) (int, following, error) {
-	return c.followPrefix(ctx, dir, func(all map[string]string) string { return all[path] })
+	asText := func(value []byte) (string, error) { return string(value), nil }
+	all, loop, err := c.followPrefix(ctx, dir, asText, func(all map[string]string) string { return all[path] })
+	return len(all), loop, err
 }
 
+// discover takes the steps of etcd's resolver for gRPC: it parses each new endpoint, and lists all addresses.
 func (c etcdClient) discover(ctx context.Context, service string) (int, following, error) {
-	return c.followPrefix(ctx, service, func(all map[string]string) string { return strconv.Itoa(len(all)) })
+	list := func(all map[string]string) []string {
+		return slices.AppendSeq(make([]string, 0, len(all)), maps.Values(all))
+	}
+	all, loop, err := c.followPrefix(ctx, service, endpointAddress, func(all map[string]string) string {
+		return strconv.Itoa(len(list(all)))
+	})
+	return len(list(all)), loop, err
+}
+
+// endpointAddress returns the address in a value that etcd's package endpoints has written.
+func endpointAddress(value []byte) (string, error) {
+	var e endpoints.Endpoint
+	if err := json.Unmarshal(value, &e); err != nil {
+		return "", fmt.Errorf("parse the endpoint %q: %w", value, err)
+	}
+	return e.Addr, nil
 }
 
 // openSession returns a session with the lease of "etcdctl lock".

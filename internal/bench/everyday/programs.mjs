@@ -11,6 +11,7 @@ import { Client, Mismatch } from "doozer-client";
 
 /** @typedef {() => Promise<unknown>} Undo */
 /** @typedef {(value: string) => void} Changed */
+/** @typedef {Map<string, unknown>} Copy */
 /** @typedef {{ key: Buffer, value: Buffer, mod_revision: string }} KeyValue */
 /** @typedef {{ events: { type: string, kv: KeyValue }[] }} WatchResponse */
 
@@ -140,21 +141,21 @@ function openEtcd(number) {
   /** @type {{ cancel: Undo }[]} */
   const watchers = [];
 
-  /** @type {(dir: string, changed: (copy: Map<string, Buffer>) => void) => Promise<number>} */
-  const follow = async (dir, changed) => {
+  /** @type {(dir: string, decode: (value: Buffer) => unknown, changed: (copy: Copy) => void) => Promise<Copy>} */
+  const follow = async (dir, decode, changed) => {
     const { kvs, header } = await db.getAll().prefix(`${dir}/`).exec();
-    const copy = new Map(kvs.map((/** @type {KeyValue} */ { key, value }) => [key.toString(), value]));
+    const copy = new Map(kvs.map((/** @type {KeyValue} */ { key, value }) => [key.toString(), decode(value)]));
     const watcher = db.watch().prefix(`${dir}/`).startRevision(Number(header.revision) + 1).watcher();
     watcher.on("data", (/** @type {WatchResponse} */ { events }) => {
       for (const { type, kv } of events) {
         if (type === "Delete") copy.delete(kv.key.toString());
-        else copy.set(kv.key.toString(), kv.value);
+        else copy.set(kv.key.toString(), decode(kv.value));
       }
       changed(copy);
     });
     watchers.push(watcher);
     await once(watcher, "connected");
-    return kvs.length;
+    return copy;
   };
 
   return {
@@ -182,11 +183,18 @@ function openEtcd(number) {
       const watcher = await db.watch().key(path).create();
       watchers.push(watcher.on("put", (/** @type {KeyValue} */ { value }) => changed(value.toString())));
     },
-    mirror: (dir, path, changed) => follow(dir, (copy) => changed?.(String(copy.get(path)))),
-    discover: (service, changed) => follow(service, (copy) => changed?.(String(copy.size))),
+    async mirror(dir, path, changed) {
+      const asBytes = (/** @type {Buffer} */ value) => value;
+      return (await follow(dir, asBytes, (copy) => changed?.(String(copy.get(path))))).size;
+    },
+    async discover(service, changed) {
+      const addressOf = (/** @type {Buffer} */ value) => JSON.parse(value.toString()).Addr;
+      const list = (/** @type {Copy} */ copy) => [...copy.values()];
+      return list(await follow(service, addressOf, (copy) => changed?.(String(list(copy).length)))).length;
+    },
     async register(service, name) {
       const lease = db.lease(etcdLease);
-      await lease.put(`${service}/${name}`).value(address).exec();
+      await lease.put(`${service}/${name}`).value(JSON.stringify({ Addr: address })).exec();
       return () => lease.revoke();
     },
     async locker(dir) {

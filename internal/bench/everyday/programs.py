@@ -22,6 +22,7 @@ import doozer
 
 Undo = Callable[[], object]
 Changed = Callable[[str], object]
+Copy = dict[bytes, Any]
 
 JOB = json.loads(sys.argv[-1])
 ADDRESS = "127.0.0.1:8000"
@@ -147,35 +148,42 @@ class EtcdProgram:
 
         self.db.add_watch_callback(path, receive)
 
-    def follow(self, directory: str, show: Callable[[dict[bytes, bytes]], str], changed: Changed | None) -> int:
-        """Keep a dict of the keys with a prefix, and return their first number."""
+    def follow(
+        self, directory: str, decode: Callable[[bytes], str] | None, show: Callable[[Copy], str], changed: Changed | None
+    ) -> Copy:
+        """Keep a dict of the keys with a prefix, and return it. Without decode, the values stay bytes."""
         first = self.db.get_prefix_response(directory + "/")
-        copy = {kv.key: kv.value for kv in first.kvs}
+        copy = {kv.key: decode(kv.value) if decode else kv.value for kv in first.kvs}
 
         def receive(response: object) -> None:
             for event in getattr(response, "events", ()):
                 if isinstance(event, self.etcd3.events.DeleteEvent):
                     del copy[event.key]
                 else:
-                    copy[event.key] = event.value
+                    copy[event.key] = decode(event.value) if decode else event.value
             if changed:
                 changed(show(copy))
 
         self.db.add_watch_prefix_callback(directory + "/", receive, start_revision=first.header.revision + 1)
-        return len(first.kvs)
+        return copy
 
     def mirror(self, directory: str, path: str, changed: Changed | None) -> int:
         """Keep a copy of a prefix, and follow one of its keys."""
-        return self.follow(directory, lambda copy: copy[path.encode()].decode(), changed)
+        return len(self.follow(directory, None, lambda copy: str(copy[path.encode()], "utf-8"), changed))
 
     def discover(self, service: str, changed: Changed | None) -> int:
-        """Follow the number of keys with a prefix."""
-        return self.follow(service, lambda copy: str(len(copy)), changed)
+        """Keep a list of the addresses of the endpoints with a prefix, and follow its length."""
+
+        def count(copy: Copy) -> int:
+            addresses = [*copy.values()]
+            return len(addresses)
+
+        return count(self.follow(service, lambda value: str(json.loads(value)["Addr"]), lambda copy: str(count(copy)), changed))
 
     def register(self, service: str, name: str) -> Undo:
-        """Write a key with a new lease."""
+        """Write an endpoint with a new lease."""
         lease = self.db.lease(ETCD_LEASE)
-        self.db.put(f"{service}/{name}", ADDRESS, lease=lease)
+        self.db.put(f"{service}/{name}", json.dumps({"Addr": ADDRESS}), lease=lease)
         return lambda: lease.revoke()
 
     def locker(self, directory: str) -> tuple[Callable[[], Undo], Undo]:

@@ -124,6 +124,7 @@ func main() { fmt.Println(client.ParseURI("127.0.0.1")) }
 func TestRequirements(t *testing.T) {
 	reasons := map[string]string{
 		"github.com/bmizerany/assert":          "tests of all packages",
+		"github.com/golang/protobuf":           "the generator of the messages, and tests of proto",
 		"github.com/kr/pretty":                 "the simulator, and assert",
 		"github.com/kr/text":                   "pretty",
 		"golang.org/x/tools":                   "go-internal",

@@ -301,7 +301,9 @@ func TestMirrorCancelsWatchOfFailedStart(t *testing.T) {
 	}()
 	_, err := c.Mirror(shortContext(t), "/m/*")
 	assert.T(t, errors.Is(err, ErrPermission), err)
-	assert.T(t, <-cancelled && <-cancelled)
+	for range 2 {
+		assert.T(t, <-cancelled)
+	}
 }
 
 // A mirror reads large files with one request, and with one more if it was slower than the node.

@@ -13,6 +13,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -191,11 +192,15 @@ func TestEveryCallHasCase(t *testing.T) {
 	inEachHTTPClient(t, "every_call", func(t *testing.T, command []string) { checkProgram(t, command...) }, "asyncio")
 }
 
+// slowCallback matches the line that asyncio logs in Python's development mode, after a step has taken 0.1 s. On a
+// busy machine any step can take that long.
+var slowCallback = regexp.MustCompile(`(?m)^Executing <.*> took [0-9.]+ seconds\n`)
+
 // checkProgram runs a program that checks a client.
 func checkProgram(t *testing.T, command ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
-	assert.T(t, err == nil && string(out) == "all is well\n", err, string(out))
+	assert.T(t, err == nil && slowCallback.ReplaceAllString(string(out), "") == "all is well\n", err, string(out))
 }

@@ -196,11 +196,13 @@ func TestEveryCallHasCase(t *testing.T) {
 // busy machine any step can take that long.
 var slowCallback = regexp.MustCompile(`(?m)^Executing <.*> took [0-9.]+ seconds\n`)
 
+func withoutSlowCallbacks(out []byte) string { return slowCallback.ReplaceAllString(string(out), "") }
+
 // checkProgram runs a program that checks a client.
 func checkProgram(t *testing.T, command ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), trialLimit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
-	assert.T(t, err == nil && slowCallback.ReplaceAllString(string(out), "") == "all is well\n", err, string(out))
+	assert.T(t, err == nil && withoutSlowCallbacks(out) == "all is well\n", err, string(out))
 }

@@ -104,7 +104,7 @@ func checkCases(t *testing.T, command ...string) {
 	testenv.TrackFile(t, table)
 	out, err := exec.CommandContext(t.Context(), command[0], append(command[1:], table)...).CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
-	assert.Equal(t, "all is well\n", string(out))
+	assert.Equal(t, "all is well\n", withoutSlowCallbacks(out))
 }
 
 // useCluster runs programs that use a cluster. While the first one runs, it kills a node.

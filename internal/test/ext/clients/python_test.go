@@ -71,7 +71,7 @@ func checkPython(t *testing.T, env []string, args ...string) {
 	}, env)
 	out, err := cmd.CombinedOutput()
 	assert.Equal(t, nil, err, string(out))
-	assert.Equal(t, "all is well\n", string(out))
+	assert.Equal(t, "all is well\n", withoutSlowCallbacks(out))
 }
 
 // inBothPythonClients runs a test for threads and for asyncio. runner is the beginning of Python's

@@ -55,7 +55,7 @@ func TestWatchesShareStream(t *testing.T) {
 			assert.Equal(t, nil, err)
 			args := append(command[1:], user.File, cluster.Admin.File, dir, rights.FilePath(language))
 			out, err := exec.CommandContext(ctx, command[0], args...).CombinedOutput()
-			assert.T(t, err == nil && string(out) == "all is well\n", err, string(out))
+			assert.T(t, err == nil && withoutSlowCallbacks(out) == "all is well\n", err, string(out))
 		})
 	}
 

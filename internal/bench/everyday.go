@@ -12,7 +12,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testcluster"
 )
 
-// The tables of everyday jobs have the time and the CPU of what programs and scripts do with a cluster.
+// The tables of everyday jobs show the elapsed time and the CPU time of common tasks in a cluster.
 // everyday_jobs.go lists the jobs, and this file measures them. The programs of a job run in a worker
 // process (everyday_worker.go): in Go (everyday_programs.go, everyday_libraries.go), or in Python or
 // TypeScript (the directory everyday). everyday_commands.go runs the command lines.
@@ -78,7 +78,7 @@ type everydayPart struct {
 // everydayTable is one of the tables of everyday jobs.
 type everydayTable struct {
 	name   string
-	titles []string // of its parts
+	titles []string // the titles of the parts of the table
 	jobs   []everydayJob
 }
 

@@ -118,7 +118,7 @@ func (at everydayTarget) etcdctlCommand(dir string) []string {
 // commandRunner starts a process for each program and run.
 type commandRunner struct {
 	everydayTarget
-	ctx     context.Context // of the job
+	ctx     context.Context // ends when the job does
 	command []string
 	written []byte       // by the latest put
 	runs    int          // so far

@@ -28,10 +28,10 @@ type everydayJob struct {
 	Kind      string
 	Programs  int // each has its own client
 	Files     int // in the job's directory
-	Instances int // of the job's service
+	Instances int // the number of instances in the job's service
 	Each      int // the locks or increments of each program in one run
 
-	bytes int           // of each file; 0: everydayValueBytes
+	bytes int           // the size of each file; 0: everydayValueBytes
 	runs  int           // in each round
 	rest  time.Duration // after each run; its CPU time counts
 

@@ -157,7 +157,7 @@ func NewLimits(most LimitsConfig) *Limits {
 	memory := min(int64(cmp.Or(most.Memory, DefaultMemory)), math.MaxInt64/2) // so that no sum overflows
 	return &Limits{
 		Bulk:   proto.ReadBufferBudget{Most: most.Buffers},
-		Ledger: Ledger{most: memory, accounts: make(map[Owner]*account)},
+		Ledger: Ledger{most: memory, accounts: make(map[Owner]*account), reads: allReads{maxBuilds: defaultMaxBuilds()}},
 		most:   most,
 		drains: make(chan struct{}, drainsAtOnce),
 		hosts:  make(map[netip.Addr]hostUse),

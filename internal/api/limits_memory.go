@@ -18,6 +18,7 @@ import (
 //	what                                    how it is charged                 beyond the limit
 //	connections and watches                 before they begin                 refused
 //	open requests and writes, and buffers   as they grow                      throttled: Holder.IsThrottled
+//	expensive reads                         before they build                 they wait: limits_turns.go
 //	old trees and values, HTTP's answers    each second: limits_readers.go    disconnected
 
 // An account may hold so many times the free memory, after it has got another watch or connection. So a
@@ -68,11 +69,12 @@ func (o Owner) String() string {
 // Ledger has the accounts of all users that are connected. Any goroutine may use it.
 type Ledger struct {
 	most int64
-	used atomic.Int64 // the sum of all accounts; it changes only under mu
+	used atomic.Int64 // the sum of account.used; it changes only under mu
 
 	mu        sync.Mutex // no other mutex is taken while it is held
 	accounts  map[Owner]*account
 	overdraft int64 // the sum of account.overdraft
+	reads     allReads
 
 	relieving sync.Mutex
 	readers   [2][]Backlog // the latest report of each Port
@@ -82,24 +84,30 @@ type Ledger struct {
 type account struct {
 	ledger  *Ledger
 	owner   Owner
-	holders int
-	used    int64
+	holders int          // the Holders and Turns that refer to the account
+	used    int64        // all charges but those of expensive reads
 	buffers atomic.Int64 // the part of used that is not reserved
+	reads   userReads
 }
 
 // Used returns the bytes that all accounts hold.
-func (l *Ledger) Used() int64 { return l.used.Load() }
+func (l *Ledger) Used() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.used.Load() + l.reads.bytes.sum()
+}
 
 // UsedBy returns the bytes that one account holds.
 func (l *Ledger) UsedBy(owner Owner) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a := l.accounts[owner]; a != nil {
-		return a.used
+		return a.used + a.reads.bytes.sum()
 	}
 	return 0
 }
 
+// free returns the memory that connections, watches and buffers leave. Expensive reads borrow a part of it.
 func (l *Ledger) free() int64 { return l.most - l.used.Load() }
 
 // Buffer is a kind of memory that a connection has already taken when it is charged.
@@ -120,6 +128,7 @@ type Holder struct {
 	account  atomic.Pointer[account]
 	reserved int64
 	buffers  [buffers]atomic.Int64
+	reading  atomic.Int64 // the bytes of the connection's Turns
 	closed   atomic.Bool
 
 	mu      sync.Mutex
@@ -167,6 +176,11 @@ func (h *Holder) leaveAccount() {
 		return
 	}
 	a.add(-h.reserved, -h.bufferBytes())
+	a.dropHolder()
+}
+
+// dropHolder deletes the account when nothing refers to it any longer. Ledger.mu is held.
+func (a *account) dropHolder() {
 	if a.holders--; a.holders == 0 {
 		delete(a.ledger.accounts, a.owner)
 	}
@@ -215,9 +229,11 @@ func (h *Holder) reserve(bytes, share, spare int) (whyNot string) {
 	}
 	l, more := a.ledger, int64(bytes)
 	defer l.mu.Unlock()
-	if (a.used+more)/int64(share) > l.free()+l.overdraft-a.overdraft()+int64(spare)-more {
+	held, left := a.used+more, l.free()+l.overdraft-a.overdraft()+int64(spare)-more
+	// Reads end soon, and later ones get less. So they count only where the memory would run out.
+	if held/int64(share) > left || (held+a.reads.bytes[sharedPool])/clientShare > left-l.reads.bytes[sharedPool] {
 		return fmt.Sprintf("%v holds %s, and all clients hold %s of the %s of memory that they may use",
-			a.owner, megabytes(a.used), megabytes(l.Used()), megabytes(l.most))
+			a.owner, megabytes(a.used+a.reads.bytes.sum()), megabytes(l.used.Load()+l.reads.bytes.sum()), megabytes(l.most))
 	}
 	h.reserved += more
 	a.add(more, 0)

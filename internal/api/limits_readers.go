@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ha/doozer/store"
 )
@@ -13,11 +14,16 @@ import (
 // with each value that a write replaces. So each port reports its readers once a second, and the Ledger
 // disconnects some of them if the memory is short.
 
+// StallTime is how long a client has to read nothing before it counts as stalled. It outlasts the
+// retransmissions on a congested link.
+const StallTime = 5 * time.Second
+
 // Backlog describes a reader: a connection with unread responses, or whose Holder keeps a state of the store.
 type Backlog struct {
-	Holder *Holder
-	Unread int  // bytes of unread responses that the Holder's buffers do not include
-	IsSlow bool // the client has read less than 64 KiB in the last second
+	Holder    *Holder
+	Unread    int  // bytes of unread responses that neither the Holder's buffers nor its Turns include
+	IsSlow    bool // the client has read less than 64 KiB in the last second
+	IsStalled bool // responses have waited for StallTime, and the client has read none of their bytes
 
 	// Disconnect closes the connection, without waiting. why is for the log.
 	Disconnect func(why error)

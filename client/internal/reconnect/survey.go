@@ -20,12 +20,13 @@ func (m *Machine) beginSurvey(addrs []string) {
 }
 
 // beginProbes dials the survey's next count addresses to measure their distances. A connection that is
-// still open from an earlier round (phase parked) can be reused with its known distance.
+// still open from an earlier round (phase parked) can be reused with its known distance, unless it may
+// expire during the survey. Its node would then count as unreachable, and a farther one would win.
 func (m *Machine) beginProbes(count int) {
 	v := &m.search.survey
 	for _, addr := range v.addrs[len(v.probes):][:count] {
 		l := m.firstLink(func(l *link) bool { return l.addr == addr && l.phase == parked })
-		if l != nil && m.book.mayBalance(addr) && m.now-l.begun >= m.pace.patience {
+		if l != nil && (l.expiry() < m.now+ConnectLimit || m.book.mayBalance(addr) && m.now-l.begun >= m.pace.patience) {
 			m.dropLink(l)
 			l = nil
 		}

@@ -157,12 +157,11 @@ func (w *inFlight) slack(size int) time.Duration {
 // averages over about one round trip, so that jitter does not look like a queue.
 //
 // The node's later writes can delay this one too, because a member learns that it is chosen only after
-// the values that were sent meanwhile. So they count as a queue, as far as they may have been applied.
-// Up to safeSlack that queue is harmless, and lets the writes form batches.
+// the values that were sent meanwhile. So they count as a queue, even if they are not applied yet: they
+// may be a moment later. Up to safeSlack that queue is harmless, and lets the writes form batches.
 func (w *inFlight) measureBase(delay time.Duration, t ticket) {
 	applied := w.applied - t.applied
-	behind := min(int64(w.open), applied-int64(min(t.size, hugeWrite)))
-	metOwnQueue := t.ahead >= minLimit+2*evenShare || behind >= hugeWrite && delay > safeSlack
+	metOwnQueue := t.ahead >= minLimit+2*evenShare || w.open >= hugeWrite && delay > safeSlack
 	wasCalm := !metOwnQueue && applied <= int64(w.nodes)*hugeWrite
 	if wasCalm {
 		w.calmBytes = applied

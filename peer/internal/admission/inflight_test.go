@@ -117,23 +117,34 @@ func TestUnusedLimitDoesNotGrow(t *testing.T) {
 }
 
 // A member learns of a decision only after the values that were sent before it. So the first write of a
-// burst takes as long as the last one, and says nothing about the delay without a queue.
+// burst takes as long as the last one, and says nothing about the delay without a queue. It can finish
+// before or after the others are applied.
 func TestOwnBurstIsNoDistance(t *testing.T) {
 	const size, transfer = 134_000, 130 * ms
-	w := newInFlight()
-	w.SetNodes(7)
-	for now := time.Duration(0); now < time.Minute; {
-		var burst []ticket
-		for w.HasRoom() {
-			burst = append(burst, w.Admit(now, size))
-			w.NoteApplied(size)
-		}
-		now += time.Duration(len(burst)) * transfer
-		for _, written := range burst {
-			w.Finish(now, written)
-		}
-		if len(burst) > 2 || w.base > transfer {
-			t.Fatalf("after %v, a burst has %d writes, and the base is %v", now, len(burst), w.base)
+	for _, appliesTogether := range []bool{true, false} {
+		w := newInFlight()
+		w.SetNodes(7)
+		for now := time.Duration(0); now < time.Minute; {
+			var burst []ticket
+			for w.HasRoom() {
+				burst = append(burst, w.Admit(now, size))
+			}
+			now += time.Duration(len(burst)) * transfer
+			if appliesTogether {
+				for range burst {
+					w.NoteApplied(size)
+				}
+			}
+			for _, written := range burst {
+				if !appliesTogether {
+					w.NoteApplied(size)
+				}
+				w.Finish(now, written)
+			}
+			if len(burst) > 2 || w.base > transfer {
+				t.Fatalf("together %t: after %v, a burst has %d writes, and the base is %v",
+					appliesTogether, now, len(burst), w.base)
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/sys/work"
 )
 
 // A journal knows two times of a revision. The time of the change is in its fields, and is the same
@@ -27,6 +28,7 @@ func (h *Head) ChangeTime() int64 { return cmp.Or(h.GetChanged(), h.GetTime()) }
 // timeInFields returns the time of the first change that has one, or 0. The first record of a recovered
 // cluster also has files of earlier revisions. There, the file with the highest revision gives the time.
 func (r *Record) timeInFields() (at int64) {
+	work.Count(len(r.Changes))
 	latest := int64(0)
 	for _, c := range r.Changes {
 		if rev := cmp.Or(c.Rev, r.Rev); rev > latest {

@@ -253,8 +253,8 @@ type logged struct {
 	jsonlines.Body
 }
 
-// printChange prints the change c of the journal record r. reason is the writer's explanation (-m), or
-// "".
+// printChange prints a change of revision rev, whose time is at. reason is the writer's explanation (-m),
+// or "".
 func (l *changeLog) printChange(e *env, rev int64, at time.Time, c *journal.Change, reason string) error {
 	from := origin.Of(c.Fields)
 	one := logged{

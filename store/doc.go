@@ -76,9 +76,9 @@
 //     first. Package store/internal/glob matches paths with patterns, and glob.go checks these.
 //   - watch.go, await.go: watches. watch_index.go: which watches a change concerns. Only globs
 //     whose beginning fits the path are compared. watch_long.go: revisions with many changes.
-//     watch_crowd.go, watch_deferred.go: the writer's budgets for notifying watches and for comparing
-//     globs. watch_turns.go: how watches share a processor. hold.go: the changes that the node's journal
-//     still lacks.
+//     watch_lanes.go, watch_crowd.go, watch_deferred.go: the writer's budgets for one Apply, for notifying
+//     watches, and for one change. watch_turns.go: how watches share a processor. hold.go: the changes
+//     that the node's journal still lacks.
 //   - restore.go, bulk_load.go: a store built from the files of another node.
 //   - replay.go: a store built from another one and later changes, as journals and watches have
 //     them. recovered.go, gap.go: how its history continues into a recovered cluster.

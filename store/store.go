@@ -148,7 +148,7 @@ func (s *Store) Apply(entries []Entry, to int64, results []error) []error {
 	s.keepBases(st)
 
 	s.now.Store(st)
-	s.watchers.notify(st, &old.hist)
+	s.notifyWatches(st, &old.hist)
 	s.watchers.offered.Store(to)
 	s.wakeMatcher()
 	s.waiters.wakeUpTo(to)

@@ -172,8 +172,8 @@ func (w *Watch) notify(c change) {
 	w.signalReady()
 }
 
-// Offered returns the revision up to which all watches have been notified of changes. It may be a little
-// lower than the applied revision.
+// Offered returns the revision up to which all watches have been notified of changes, or are not Quiet. It
+// may be a little lower than the applied revision.
 func (s *Store) Offered() int64 { return s.watchers.offered.Load() }
 
 // Quiet reports whether the watch has no work left: Next has returned all changes that the watch
@@ -184,7 +184,7 @@ func (w *Watch) Quiet() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isIdle := !w.returning && len(w.found) == 0 && w.searchFrom == w.searchTo && w.renewals.isEmpty()
-	return w.err == nil && (isIdle && !w.awaitsMatcher() || w.passedEnd)
+	return w.err == nil && (isIdle && !w.awaitsLane() && !w.awaitsMatcher() || w.passedEnd)
 }
 
 // maxWhole is the largest number of events of one revision that Next always returns together. The
@@ -468,61 +468,13 @@ func (s *Store) Events(from, to int64, buf []Event) []Event {
 type watchers struct {
 	count   atomic.Int64 // the number of open watches; while it is 0 the writer does not lock mu
 	offered atomic.Int64 // all watches were notified of the changes up to this revision
-	// reporting is the long revision of which the writer is notifying the watches, or 0.
-	reporting atomic.Int64
 
 	hasDeferred atomic.Bool // deferred is not empty
-	turn        sync.Mutex  // held by a watch that has much to compare: see watch_turns.go
 
 	mu         sync.Mutex
 	index      watchIndex
-	left       int              // the steps that the present Apply may still spend on globs
-	deferred   []*deferredGroup // the matcher's groups; the writer appends, and the matcher removes
+	deferred   []*deferredGroup // the matcher's groups; the lanes append, and the matcher removes
 	isMatching bool             // the matcher runs
-}
-
-// notify notifies the watches of the changes and renewals that the newly published state has gained
-// over the previous history, in the order of their revisions.
-func (ws *watchers) notify(st *state, before *history) {
-	h := &st.hist
-	i, renewed := before.next, h.renewals.entries[before.renewals.next()-h.renewals.first:]
-	if i == h.next && len(renewed) == 0 || ws.count.Load() == 0 {
-		return
-	}
-	ws.mu.Lock()
-	defer ws.mu.Unlock()
-	ws.left = stepsPerApply
-	ws.index.search.crowd.begin(st)
-	defer ws.index.search.crowd.end()
-	for i < h.next || len(renewed) > 0 {
-		if len(renewed) > 0 && (i == h.next || renewed[0].cur.seqn < h.entry(i).cur.seqn) {
-			ws.notifyChange(st, change{renewed[0].cur.record().path(), renewed[0].cur.seqn, unhistoric})
-			renewed = renewed[1:]
-			continue
-		}
-		s := h.entry(i)
-		if s.joined && h.isLongFrom(i) {
-			i = ws.notifyLong(st, i)
-			continue
-		}
-		if s.event {
-			ws.notifyChange(st, change{s.cur.record().path(), s.cur.seqn, i})
-		}
-		i++
-	}
-}
-
-// notifyChange notifies the watches of one change of st, and defers the groups that would take too long.
-// The caller holds ws.mu.
-func (ws *watchers) notifyChange(st *state, c change) {
-	ws.left -= ws.index.notify(c, min(stepsPerChange+stepsPerByte*len(c.path), max(ws.left, 0)))
-	s := &ws.index.search
-	for _, g := range s.costly {
-		if !g.isDeferred {
-			ws.deferGroup(g, st, c)
-		}
-	}
-	s.costly = nil
 }
 
 // endBefore ends the watches that began before entry first with ErrTooLate. Replace calls it when the

@@ -3,15 +3,15 @@ package store
 import "github.com/ha/doozer/internal/sys/work"
 
 // The writer notifies each watch of each matching change. That costs changes times watches, and a client
-// controls both. So after maxNotified notifications in one Apply, the writer notifies each watch only
+// controls both. So after maxNotified notifications in one pass, a lane notifies each watch only
 // once more, and the watch searches the remaining changes itself.
 
 // maxNotified is as many notifications as take some tens of milliseconds.
 const maxNotified = 1 << 20
 
-// crowd counts the notifications of one Apply.
+// crowd counts the notifications of one pass of a lane.
 type crowd struct {
-	st       *state // the state that the Apply has published
+	st       *state // the state whose changes the lane reports
 	notified int
 	withRest []*watchGroup // the groups with hasRest
 }
@@ -21,6 +21,7 @@ func (c *crowd) begin(st *state) { c.st = st }
 func (c *crowd) end() {
 	for _, g := range c.withRest {
 		g.hasRest = false
+		g.signalWatches() // they may have waited for a long revision: see awaitsWriter
 	}
 	*c = crowd{}
 }

@@ -9,18 +9,17 @@ import (
 )
 
 // No index can rule out all globs quickly: thousands of them can fit the beginning of a path, and one
-// comparison can take a millisecond. So the writer has a budget. It defers the groups that it cannot
-// compare within that budget, and one goroutine, the matcher, then compares them with the history. The
-// matcher gives each group the same share of its time, so a cheap glob is hardly delayed by costly ones.
-// At a group's first match, it leaves the rest of the history to the watches.
+// comparison can take a millisecond. So a lane has a budget for each change. It defers the groups that it
+// cannot compare within that budget, and one goroutine, the matcher, then compares them with the history.
+// The matcher gives each group the same share of its time, so a cheap glob is hardly delayed by costly
+// ones. At a group's first match, it leaves the rest of the history to the watches.
 //
 // A glob whose only wildcard is at its end, such as /a/* or /a/b**, costs no steps and is never deferred.
 
-// The writer's budget, in the steps of package work.
+// A lane's budget for one change, in the steps of package work.
 const (
-	stepsPerByte   = 64      // for each byte of a changed path
-	stepsPerChange = 2048    // for each change
-	stepsPerApply  = 8 << 20 // for all changes of one Apply together
+	stepsPerByte   = 64 // for each byte of the changed path
+	stepsPerChange = 2048
 )
 
 const (
@@ -28,36 +27,38 @@ const (
 	matcherBurst = 256 << 10 // the steps, about a millisecond, after which the matcher rests
 	matcherRest  = time.Millisecond
 
-	// deferredFor is the number of history entries after which a group can return to the writer. It may
-	// have been deferred only because of other globs, or of one large revision.
+	// deferredFor is the number of history entries after which a group can return to its lane. It may
+	// have been deferred only because of other globs, or of one long path.
 	deferredFor = 4096
 )
 
-// deferredGroup is the position of the matcher in the history, for one group. Once the writer has made
+// deferredGroup is the position of the matcher in the history, for one group. Once a lane has made
 // it, only the matcher uses the fields that are not atomic.
 type deferredGroup struct {
 	group   *watchGroup
 	entry   int64 // the next history entry to compare
 	renewal int64 // the revision from which renewals are still to be compared
-	until   int64 // the entry from which the group can return to the writer
+	until   int64 // the entry from which the group can return to its lane
 	credit  int   // the steps that the group may take; it saves them up for a long comparison
 
 	offered atomic.Int64 // the group's watches were notified of the changes up to this revision
-	isOver  atomic.Bool  // the group has no watches, or has returned to the writer
+	isOver  atomic.Bool  // the group has no watches, or has returned to its lane
 }
 
 // deferGroup passes a group to the matcher. Its watches search the rest of st themselves, from c on. The
 // caller holds ws.mu.
 func (ws *watchers) deferGroup(g *watchGroup, st *state, c change) {
 	d := &deferredGroup{group: g, entry: st.hist.next, renewal: st.applied + 1, until: st.hist.next + deferredFor}
-	ws.index.setDeferred(g, d)
 	g.notifyRest(st, st.entryOf(c), c.seqn)
 	d.offered.Store(st.applied)
+	ws.index.setDeferred(g, d)
+	g.signalWatches() // they may have waited for a long revision: see awaitsWriter
 	ws.deferred = append(ws.deferred, d)
 	ws.hasDeferred.Store(true)
 }
 
-// wakeMatcher starts the matcher if it is needed. The writer calls it after each Apply.
+// wakeMatcher starts the matcher if it is needed. The writer calls it after each Apply, and so does a
+// lane that is behind after each burst.
 func (s *Store) wakeMatcher() {
 	ws := &s.watchers
 	if !ws.hasDeferred.Load() {
@@ -91,7 +92,7 @@ func (s *Store) nextRound() ([]*deferredGroup, *state) {
 	ws.mu.Lock()
 	groups := ws.deferred
 	ws.mu.Unlock()
-	// The writer only appends to the list, and must not wait for a pass over it.
+	// The lanes only append to the list, and the writer must not wait for a pass over it.
 	open := groups
 	if isOver := func(d *deferredGroup) bool { return d.isOver.Load() }; slices.ContainsFunc(groups, isOver) {
 		open = slices.DeleteFunc(slices.Clone(groups), isOver)
@@ -138,18 +139,19 @@ func (s *Store) matchShare(d *deferredGroup, st *state) (steps int) {
 	d.entry, d.renewal, d.credit = st.hist.next, st.applied+1, 0
 	d.offered.Store(st.applied)
 	if d.entry >= d.until {
-		s.returnToWriter(d, st.applied)
+		s.returnToLane(d, st.applied)
 	}
 	return steps
 }
 
-// returnToWriter ends the deferral of a group whose watches were notified up to revision applied, if the
-// writer continues exactly there.
-func (s *Store) returnToWriter(d *deferredGroup, applied int64) {
+// returnToLane ends the deferral of a group whose watches were notified up to revision applied, if its
+// lane continues exactly there.
+func (s *Store) returnToLane(d *deferredGroup, applied int64) {
 	ws := &s.watchers
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if !d.isOver.Load() && ws.offered.Load() == applied && s.now.Load().applied == applied {
+	isThere := ws.offered.Load() == applied && s.now.Load().applied == applied
+	if isThere && !d.isOver.Load() && !ws.index.laneOf(&d.group.glob).isBehind.Load() {
 		ws.index.endDeferral(d.group)
 	}
 }

@@ -223,5 +223,5 @@ func TestSearchOfHistoryEndsWithItsReader(t *testing.T) {
 	stop()
 	assert.T(t, errors.Is(err, context.Canceled) && total <= MaxPath*(MaxPath/64+1), err, total)
 	w.Close()
-	assert.T(t, s.watchers.index.empty() && s.watchers.turn.TryLock())
+	assert.T(t, s.watchers.index.empty() && w.lane().turn.TryLock())
 }

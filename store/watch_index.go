@@ -10,26 +10,25 @@ import (
 )
 
 // watchIndex finds the open watches that a change concerns. For usual globs, the cost hardly depends on
-// the number of the others. For any globs, it has a budget: see watch_deferred.go. The watchers' mutex
-// protects it.
+// the number of the others. For any globs, it has budgets: see watch_lanes.go and watch_deferred.go. The
+// watchers' mutex protects it.
 type watchIndex struct {
 	groups map[string]*watchGroup // keyed by Glob.tokens, which is the path itself if there is no wildcard
-	root   globNode               // the trie of the globs with wildcards, except those in ctlRoot
-	search globSearch
+	lanes  [glob.Costs]lane       // the globs with wildcards, by their cost
 
-	deferred map[*watchGroup]*deferredGroup // the groups that the writer does not compare
-
-	// ctlRoot is the trie of the globs with wildcards below ctl.Dir. Every doozerd has several such
-	// watches, and a separate trie lets changes outside ctl.Dir skip them.
-	ctlRoot globNode
+	deferred map[*watchGroup]*deferredGroup // the groups that their lane does not compare
 }
 
-// rootFor returns the trie for a glob with these tokens.
-func (x *watchIndex) rootFor(tokens string) *globNode {
-	if ctl.Contains(tokens) {
-		return &x.ctlRoot
+// laneOf returns the lane that notifies the watches of g.
+func (x *watchIndex) laneOf(g *Glob) *lane { return &x.lanes[g.pattern.Cost()] }
+
+// rootFor returns the trie for a glob with wildcards.
+func (x *watchIndex) rootFor(g *Glob) *globNode {
+	l := x.laneOf(g)
+	if ctl.Contains(g.tokens()) {
+		return &l.ctlRoot
 	}
-	return &x.root
+	return &l.root
 }
 
 // watchGroup is the watches with the same glob.
@@ -38,9 +37,9 @@ type watchGroup struct {
 	watches []*Watch
 	matches int32 // how many changes of the long revision that is being reported have matched
 
-	isDeferred bool // the matcher compares the glob, and the writer does not
+	isDeferred bool // the matcher compares the glob, and the lane does not
 	isDetached bool // the group is deferred, and in no trie
-	hasRest    bool // the watches search the rest of the present Apply themselves
+	hasRest    bool // the watches search the rest of the lane's pass themselves
 }
 
 // change identifies one change of a file, for the watches that are notified of it.
@@ -50,19 +49,23 @@ type change struct {
 	idx  int64 // the change's history entry, or the constant unhistoric for a session's renewal
 }
 
-// notify notifies the watches that match a change, and returns the steps that it has spent on globs. It
-// appends the groups that the budget did not suffice for to x.search.costly. The caller has to defer these.
-func (x *watchIndex) notify(c change, budget int) (steps int) {
-	s := &x.search
-	if g := x.groups[c.path]; g != nil {
-		s.notifyGroup(g, c)
+// notify notifies the watches of a lane that match a change, and returns the steps that it has taken. It
+// appends the groups that the budget for globs did not suffice for to l.search.costly. The caller has to
+// defer these.
+func (x *watchIndex) notify(l *lane, c change, budget int) (steps int) {
+	s := &l.search
+	notified := s.crowd.notified
+	if l == &x.lanes[glob.Free] {
+		if g := x.groups[c.path]; g != nil {
+			s.notifyGroup(g, c)
+		}
 	}
-	s.left = budget
-	s.notifyMatches(&x.root, c)
+	s.left, s.reserve = budget, budget/4
+	steps = s.notifyMatches(&l.root, c)
 	if ctl.Contains(c.path) {
-		s.notifyMatches(&x.ctlRoot, c)
+		steps += s.notifyMatches(&l.ctlRoot, c)
 	}
-	return budget - s.left
+	return steps + budget - s.left + work.Visit*(s.crowd.notified-notified)
 }
 
 func (x *watchIndex) addWatch(w *Watch) {
@@ -75,7 +78,7 @@ func (x *watchIndex) addWatch(w *Watch) {
 		}
 		x.groups[tokens] = g
 		if g.glob.hasWildcard() {
-			x.rootFor(tokens).insertGroup(g, tokens)
+			x.rootFor(&g.glob).insertGroup(g, tokens)
 		}
 	}
 	if g.isDeferred {
@@ -98,7 +101,7 @@ func (x *watchIndex) removeWatch(w *Watch) {
 	}
 	delete(x.groups, tokens)
 	if g.glob.hasWildcard() && !g.isDetached {
-		x.rootFor(tokens).removeGroup(g, tokens)
+		x.rootFor(&g.glob).removeGroup(g, tokens)
 	}
 	if g.isDeferred {
 		x.setDeferred(g, nil)
@@ -120,12 +123,12 @@ func (x *watchIndex) setDeferred(g *watchGroup, d *deferredGroup) {
 	}
 }
 
-// endDeferral makes the writer compare a deferred group again.
+// endDeferral returns a deferred group to its lane.
 func (x *watchIndex) endDeferral(g *watchGroup) {
 	x.setDeferred(g, nil)
 	if tokens := g.glob.tokens(); g.isDetached {
 		g.isDetached = false
-		x.rootFor(tokens).insertGroup(g, tokens)
+		x.rootFor(&g.glob).insertGroup(g, tokens)
 	}
 }
 
@@ -210,23 +213,29 @@ type globSearch struct {
 	current    []*globNode   // the nodes reached so far that have children
 	next       []*globNode
 
-	left   int           // the steps that the search may still take; negative once it has exceeded its budget
+	left int // the steps that the search may still take; negative once it has exceeded its budget
+	// reserve is the part of the budget that comparisons leave to the walk through the trie. A comparison
+	// without steps costs one group its place in the lane, but a walk without steps costs whole branches.
+	reserve int
+
 	costly []*watchGroup // the groups that the search has left out for lack of steps
 	crowd  crowd
 }
 
-// notifyMatches notifies the watches below root that match a change.
-func (s *globSearch) notifyMatches(root *globNode, c change) {
+// notifyMatches notifies the watches below root that match a change. It returns how many bytes of the path
+// it has followed.
+func (s *globSearch) notifyMatches(root *globNode, c change) (followed int) {
 	if root.group == nil {
-		return
+		return 0
 	}
 	s.visitID++
 	s.change, s.firstVisit = c, s.visitID
 	s.visit(root)
-	for i := 0; i < len(c.path) && len(s.next) > 0; i++ {
-		s.stepByte(c.path[i])
+	for ; followed < len(c.path) && len(s.next) > 0; followed++ {
+		s.stepByte(c.path[followed])
 	}
 	s.next, s.change = s.next[:0], change{}
+	return followed
 }
 
 func (s *globSearch) stepByte(c byte) {
@@ -272,7 +281,7 @@ func (s *globSearch) visit(b *globNode) {
 		return
 	}
 	if g := b.group; b.lastVisit < s.firstVisit && !g.isDeferred {
-		budget := max(s.left, 0)
+		budget := max(s.left-s.reserve, 0)
 		matches, steps := g.glob.pattern.MatchWithin(s.change.path, budget)
 		if steps > budget {
 			s.costly = append(s.costly, g)
@@ -282,7 +291,9 @@ func (s *globSearch) visit(b *globNode) {
 	}
 	b.lastVisit = s.visitID
 	if len(b.kids) > 0 {
-		s.next = append(s.next, b)
+		if !b.isWild || b.group.glob.pattern.Cost() != glob.Free { // no literal follows a free glob's wildcard
+			s.next = append(s.next, b)
+		}
 		s.visit(b.kid(glob.Star))
 		s.visit(b.kid(glob.DoubleStar))
 	}

@@ -82,12 +82,19 @@ func (m *indexModel) close(n int) {
 	}
 }
 
+// notifyAll notifies the watches of all lanes of a change, without a budget.
+func (x *watchIndex) notifyAll(t *testing.T, c change) {
+	for i := range x.lanes {
+		x.notify(&x.lanes[i], c, math.MaxInt/2)
+		assert.Equal(t, change{}, x.lanes[i].search.change) // nothing of it is kept
+	}
+}
+
 // offer notifies the index of a random path in entry idx, and checks that no watch is notified
 // twice.
 func (m *indexModel) offer(idx int64) {
 	path := m.text([]string{"a", "b", "/"}, func(s string) bool { return s != "/" && CheckPath(s) == nil })
-	m.x.notify(change{path: path, idx: idx}, math.MaxInt)
-	assert.Equal(m.t, change{}, m.x.search.change) // nothing of it is kept
+	m.x.notifyAll(m.t, change{path: path, idx: idx})
 	for i, w := range m.watches {
 		var want []int64
 		if m.means[i].MatchString(path) {
@@ -105,9 +112,11 @@ func (m *indexModel) offer(idx int64) {
 // tokens, and that no node is empty.
 func (m *indexModel) checkTree() {
 	stand := map[*watchGroup]bool{}
-	for _, root := range []*globNode{&m.x.root, &m.x.ctlRoot} {
-		if root.group != nil {
-			m.checkBranch(root, "", stand)
+	for i := range m.x.lanes {
+		for _, root := range []*globNode{&m.x.lanes[i].root, &m.x.lanes[i].ctlRoot} {
+			if root.group != nil {
+				m.checkBranch(root, "", stand)
+			}
 		}
 	}
 	wild := 0
@@ -135,16 +144,18 @@ func (m *indexModel) checkBranch(b *globNode, way string, stand map[*watchGroup]
 
 // asked returns how many globs the last search compared with the path.
 func (x *watchIndex) asked() (n int) {
-	var count func(b *globNode)
-	count = func(b *globNode) {
-		if b.lastVisit >= x.search.firstVisit {
+	var count func(l *lane, b *globNode)
+	count = func(l *lane, b *globNode) {
+		if b.group != nil && b.lastVisit >= l.search.firstVisit {
 			n++
 		}
 		for _, kid := range b.kids {
-			count(kid)
+			count(l, kid)
 		}
 	}
-	count(&x.root)
+	for i := range x.lanes {
+		count(&x.lanes[i], &x.lanes[i].root)
+	}
 	return n
 }
 
@@ -167,7 +178,7 @@ func TestIndexAsksFew(t *testing.T) {
 		for i := range 10_000 {
 			x.addWatch(&Watch{glob: mustGlob(t, fmt.Sprintf(c.form, i))})
 		}
-		x.notify(change{path: c.path}, math.MaxInt)
+		x.notifyAll(t, change{path: c.path})
 		assert.T(t, x.asked() <= c.most, c.form, x.asked())
 	}
 }
@@ -180,7 +191,8 @@ func TestIndexGoesOneWayOnce(t *testing.T) {
 	}
 	w := &Watch{glob: mustGlob(t, "/**"+strings.Repeat("a**", 60))}
 	x.addWatch(w)
-	x.notify(change{path: "/" + strings.Repeat("a", 100), idx: 5}, math.MaxInt)
+	x.notifyAll(t, change{path: "/" + strings.Repeat("a", 100), idx: 5})
 	assert.Equal(t, []int64{5}, w.found)
-	assert.T(t, cap(x.search.current)+cap(x.search.next) < 1000)
+	search := &x.laneOf(&w.glob).search
+	assert.T(t, cap(search.current)+cap(search.next) < 1000)
 }

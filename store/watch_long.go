@@ -20,7 +20,7 @@ func (h *history) isLongFrom(i int64) bool {
 // endOfRevision returns the entry after the revision of entry i.
 func (h *history) endOfRevision(i int64) int64 { return h.firstEntryFrom(h.entry(i).cur.seqn + 1) }
 
-// longRevision is the state of the writer while it reports a long revision.
+// longRevision is the state of a lane while it reports a long revision.
 type longRevision struct {
 	end     int64         // the entry after the revision
 	matched []*watchGroup // the groups with matches so far
@@ -64,42 +64,35 @@ func (w *Watch) searchAgainFrom(from, end int64) {
 	w.searchFrom, w.searchTo, w.found = from, end, w.found[:0]
 }
 
-// notifiesPerLock is how many changes the writer reports before it lets others open and close watches.
-const notifiesPerLock = 1024
-
-// notifyLong notifies the watches of the long revision that begins at entry i, and returns the entry after
-// it. The caller holds ws.mu, which notifyLong releases from time to time.
-func (ws *watchers) notifyLong(st *state, i int64) int64 {
-	h := &st.hist
-	long := &longRevision{end: h.endOfRevision(i)}
-	ws.index.search.long = long
-	ws.reporting.Store(h.entry(i).cur.seqn)
-	for ; i < long.end; i++ {
-		if s := h.entry(i); s.event {
-			ws.notifyChange(st, change{s.cur.record().path(), s.cur.seqn, i})
-		}
-		if i%notifiesPerLock == 0 {
-			ws.mu.Unlock()
-			ws.mu.Lock()
-		}
-	}
-	ws.index.search.long = nil
-
-	ws.reporting.Store(0) // before the signals: see awaitsWriter
-	for _, g := range long.matched {
-		g.matches = 0
-		for _, w := range g.watches {
-			w.signalReady()
-		}
-	}
-	return long.end
+// beginLong notes that the lane's next entry begins a long revision.
+func (l *lane) beginLong() {
+	h := &l.st.hist
+	l.search.long = &longRevision{end: h.endOfRevision(l.entry)}
+	l.reporting.Store(h.entry(l.entry).cur.seqn)
 }
 
-// awaitsWriter reports whether w.taken begins in a long revision that the writer is still reporting. The
-// writer signals Ready when it has finished.
+// endLong wakes the watches that have waited for the end of the lane's long revision.
+func (l *lane) endLong() {
+	l.reporting.Store(0) // before the signals: see awaitsWriter
+	for _, g := range l.search.long.matched {
+		g.matches = 0
+		g.signalWatches()
+	}
+	l.search.long = nil
+}
+
+// signalWatches signals Ready for all watches of a group. The caller holds the watchers' mutex.
+func (g *watchGroup) signalWatches() {
+	for _, w := range g.watches {
+		w.signalReady()
+	}
+}
+
+// awaitsWriter reports whether w.taken begins in a long revision that the watch's lane is still reporting.
+// The lane signals Ready when it has finished. A deferred watch gets nothing more from its lane.
 func (w *Watch) awaitsWriter(h *history) bool {
-	i, rev := w.taken[0], w.store.watchers.reporting.Load()
-	return rev != 0 && i >= max(w.sinceEntry, h.first) && h.entry(i).cur.seqn == rev
+	i, rev := w.taken[0], w.lane().reporting.Load()
+	return rev != 0 && i >= max(w.sinceEntry, h.first) && h.entry(i).cur.seqn == rev && w.deferred.Load() == nil
 }
 
 // collectLong appends the events of the long revision in which w.taken begins, at most maxWhole. The

@@ -224,7 +224,12 @@ func TestWatchIndex(t *testing.T) {
 }
 
 func (x *watchIndex) empty() bool {
-	return len(x.groups) == 0 && x.root.group == nil && len(x.root.kids) == 0 && x.ctlRoot.group == nil
+	for i := range x.lanes {
+		if l := &x.lanes[i]; !l.isEmpty() || len(l.root.kids) > 0 {
+			return false
+		}
+	}
+	return len(x.groups) == 0
 }
 
 // A quiet watch returns none of the changes that it was notified of. The test checks this from a

@@ -3,7 +3,7 @@ package store
 import "context"
 
 // A watch compares its glob with paths when it searches the history. Thousands of goroutines that do so at
-// once would keep the node's loop from its processor. So the watches of a store take turns for all but a
+// once would keep the node's loop from its processor. So the watches of a lane take turns for all but a
 // little of that work, and between two turns they notice that their reader has left.
 
 // The steps, as package work counts them, that a call of Next may spend on its glob.
@@ -13,7 +13,7 @@ const (
 	stepsPerTurn      = 32 << 10 // in each turn, or one comparison if that is more
 )
 
-// turnState says whether a call of Next has the turn, watchers.turn.
+// turnState says whether a call of Next has the turn, lane.turn.
 type turnState uint8
 
 const (
@@ -51,7 +51,7 @@ func (w *Watch) matches(path string) bool {
 // awaitTurn ends the watch's turn, if it has one, and waits for the next. It returns false if the watch
 // has ended.
 func (w *Watch) awaitTurn() bool {
-	turn := &w.store.watchers.turn
+	turn := &w.lane().turn
 	switch w.turn {
 	case gaveUp:
 		return false
@@ -78,7 +78,7 @@ func (w *Watch) endMatching() error {
 		return w.endedWith()
 	case hasTurn:
 		w.turn = withoutTurn
-		w.store.watchers.turn.Unlock()
+		w.lane().turn.Unlock()
 	}
 	return nil
 }

@@ -16,6 +16,43 @@ type Pattern struct {
 	all    bool       // the rest is "**"
 	name   bool       // the rest is "*"
 	tree   bool       // the pattern matches the path prefix, and all paths below it
+	cost   Cost
+}
+
+// Cost is a class of patterns, by the work that they can cause.
+type Cost uint8
+
+// The classes of patterns, from the cheapest to the most costly.
+const (
+	Free     Cost = iota // the only wildcard, if any, is a "*" or "**" at the end
+	Ordinary             // at most ordinaryWildcards wildcards, and ordinaryTokens tokens from the first one on
+	Costly
+	Costs // the number of classes
+)
+
+const (
+	ordinaryWildcards = 4
+	ordinaryTokens    = 127
+)
+
+// Cost returns the class of the pattern.
+func (p *Pattern) Cost() Cost { return p.cost }
+
+// costOf returns the class of a pattern whose tokens from the first wildcard on are rest.
+func costOf(rest string) Cost {
+	wildcards := 0
+	for i := range len(rest) {
+		if IsWildcard(rest[i]) {
+			wildcards++
+		}
+	}
+	switch {
+	case len(rest) == 1 && rest[0] != QuestionMark:
+		return Free
+	case wildcards <= ordinaryWildcards && len(rest) <= ordinaryTokens:
+		return Ordinary
+	}
+	return Costly
 }
 
 // Compile compiles a pattern. It does not check it.
@@ -24,6 +61,7 @@ func Compile(pattern string) Pattern {
 	if i := strings.IndexAny(pattern, "?*"); i >= 0 {
 		p.prefix = pattern[:i]
 		p.rest = newAutomaton(Tokenize(pattern), i)
+		p.cost = costOf(p.rest.whole[i:])
 		p.name = pattern[i:] == "*"
 		p.all = len(pattern)-i >= 2 && strings.Trim(pattern[i:], "*") == ""
 	}

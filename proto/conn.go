@@ -33,7 +33,7 @@ type ConnConfig struct {
 	// Mark is the soft limit: the bytes of waiting output at which TryQueue refuses and OutputReady
 	// waits. 0 means 256 KiB.
 	Mark int
-	// Budget can lower the soft limit, and shrink the buffer for input. It may be nil.
+	// Budget can lower the soft limit, and shrink the buffers of an idle connection. It may be nil.
 	Budget OutputBudget
 
 	Bulk    *ReadBufferBudget // shared by connections, limits their memory for input; nil for no limit
@@ -41,11 +41,14 @@ type ConnConfig struct {
 	Own     *Traffic          // a second, unshared byte counter that SetTraffic leaves alone; may be nil
 }
 
-// OutputBudget is the memory that the output of several connections shares.
+// OutputBudget is the memory that the output of several connections shares. Its methods must not use the
+// connection.
 type OutputBudget interface {
-	// MayQueue receives the result of Conn.Buffers, and reports whether more output may wait, and whether an
-	// idle connection may keep a grown buffer for input. It is not called while both are small. It must not use the connection.
+	// MayQueue receives the result of Conn.Buffers, and reports whether more output may wait. It is not called
+	// while the output is small.
 	MayQueue(buffers int) bool
+	// MayKeep is like MayQueue, but reports whether an idle connection may keep its grown buffers.
+	MayKeep(buffers int) bool
 }
 
 // Conn is a connection that carries frames. InputReady, Read, Next, OutputReady, TryAwait,
@@ -118,6 +121,17 @@ func (c *Conn) Silent() bool {
 // no frame is complete. Bytes that the network takes immediately prove nothing, and are not
 // counted.
 func (c *Conn) Progress() uint64 { return c.received.Load() + c.sent.Load() }
+
+// Delivered returns a number that grows while the other end reads waiting output. Where the system tells what the
+// other end has acknowledged, it grows also between two writes, which a large socket buffer makes rare.
+func (c *Conn) Delivered() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entry != nil {
+		return c.sent.Load() + c.entry.sock.Acked()
+	}
+	return c.sent.Load() + c.raw.Acked()
+}
 
 // Received returns the number of bytes that were read so far. Any goroutine may call it.
 func (c *Conn) Received() uint64 { return c.received.Load() }

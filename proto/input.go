@@ -179,7 +179,7 @@ func (c *Conn) isOverBudget() bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.cfg.Budget.MayQueue(c.buffersLocked())
+	return !c.cfg.Budget.MayKeep(c.buffersLocked())
 }
 
 // readSome reads at least one byte into b, or returns an error. With TLS, b receives decrypted

@@ -64,7 +64,7 @@ func (o *outgoing) nextPiece() []byte {
 	if len(o.values) > 0 {
 		first := o.values[0]
 		if end = first.after; end == o.taken {
-			o.values = o.values[1:]
+			o.values[0], o.values = borrowed{}, o.values[1:] // The array must not keep the value alive.
 			return first.value
 		}
 	}

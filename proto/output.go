@@ -17,6 +17,7 @@ type output struct {
 	current outgoing // frames that are being written
 	piece   []byte   // the unwritten part of the latest result of current.nextPiece
 	left    int      // unwritten bytes of current, including piece
+	written uint64   // the bytes that were written since the connection began
 	spare   []byte   // a buffer that neither queued nor current uses
 	short   bool     // the network took only a part of the last write: see Stuck
 	// awaited is set while the reader of a polled connection waits for the output to fall below the soft
@@ -80,6 +81,7 @@ func (o *output) nextPiece() bool {
 func (o *output) removeWritten(n int, pool *bufferPool) {
 	o.piece = o.piece[n:]
 	o.left -= n
+	o.written += uint64(n)
 	o.short = len(o.piece) > 0
 	if o.left == 0 {
 		o.spare = pool.keepSmall(o.current.own)
@@ -219,6 +221,17 @@ func (c *Conn) Drain() error {
 	return c.err
 }
 
+// DrainQueued is like Drain, but does not wait for output that is queued after the call.
+func (c *Conn) DrainQueued() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	end := c.output.written + uint64(c.output.pendingBytes())
+	for c.flushLocked(); c.err == nil && c.output.written < end; {
+		c.changed.Wait()
+	}
+	return c.err
+}
+
 // Stuck reports whether the last write was incomplete, so that output waits for the other end to read.
 // If Progress then stays the same, the other end has made no room.
 func (c *Conn) Stuck() bool {
@@ -290,7 +303,10 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 		c.sent.Add(uint64(n))
 	}
 
-	o.removeWritten(n, c.buffers)
+	hasGrown := cap(o.current.own) > firstBuffer
+	if o.removeWritten(n, c.buffers); hasGrown && o.pendingBytes() == 0 {
+		c.trimIdleLocked()
+	}
 	if err != nil {
 		c.endLocked(fmt.Errorf("write: %w", err))
 	}
@@ -301,6 +317,17 @@ func (c *Conn) writeOnce(write func([]byte) (int, error)) bool {
 		c.kickLocked()
 	}
 	return !o.short
+}
+
+// trimIdleLocked charges the buffers of a connection without output to ConnConfig.Budget, and returns them to the
+// pool if that is short.
+func (c *Conn) trimIdleLocked() {
+	if budget, o := c.cfg.Budget, &c.output; budget != nil && !budget.MayKeep(c.buffersLocked()) {
+		c.buffers.put(o.queued.own)
+		c.buffers.put(o.spare)
+		o.queued, o.spare = outgoing{}, nil
+		budget.MayKeep(c.buffersLocked())
+	}
 }
 
 // leaveToPoller makes the poller continue when the network takes more output. That may already be

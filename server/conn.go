@@ -65,15 +65,15 @@ type conn struct {
 	room     sync.Cond // signaled when the requests may be below the limits again, and on close
 	closed   bool
 	isLocal  bool // the client is on this machine, and so uses no network bandwidth
-	leaving  bool // the client has closed its sending half: see startRead
+	leaving  bool // the client has closed its sending half: see beginRead
 	paused   bool // the poller does not read until the requests are below the limits
 	requests requestTable
 	scratch  scratch
 	batches  []*readBatch // empty batches for reuse
 	delayed  delayedWrites
-	jobs     []func() // long reads that wait for a worker
-	workers  int
 	streams  int
+	// Expensive reads have their own workers, so that no cheap read waits for their turns.
+	cheapJobs, expensiveJobs jobQueue
 
 	held heldWrites // the writes that wait until the store is up to date
 
@@ -92,10 +92,6 @@ type conn struct {
 	// meter measures this client's load. The first request adds it to Counts.TCP, except for connections
 	// of nodes and of the node's own tools.
 	meter load.Meter
-
-	// logTurn is a semaphore that lets one LOG request run at a time. The reader creates it at the first
-	// LOG.
-	logTurn chan struct{}
 }
 
 func newConn(srv *Server, nc net.Conn) *conn {

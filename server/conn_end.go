@@ -62,7 +62,7 @@ func (c *conn) answerOutstanding() {
 }
 
 // endSearchesLocked cancels the contexts of the connection's long reads, including reads that have not
-// started yet. They then find out whether the client has left: see startRead. Streams continue.
+// started yet. They then find out whether the client has left: see beginRead. Streams continue.
 func (c *conn) endSearchesLocked() {
 	c.leaving = true
 	for i := range c.requests.all {
@@ -81,7 +81,7 @@ func (c *conn) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	c.jobs = nil
+	c.cheapJobs.waiting, c.expensiveJobs.waiting = nil, nil
 	c.stopStreamsLocked()
 	c.dropDelayedWritesLocked()
 	c.answerCheckinsLocked()

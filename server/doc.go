@@ -19,7 +19,8 @@
 //
 //   - the reader itself, for requests that need no wait, such as SELF, and the node's loop, for writes
 //     and quick reads (Complete, ReadReady); the loop never blocks
-//   - a few workers per connection, for long reads (read_long.go)
+//   - a few workers per connection, for long reads (read_long.go). Expensive reads first wait for their
+//     turn (read_turns.go).
 //   - the server's workers (stream_workers.go), for streams: a watch (watch.go), or a read of a future or
 //     old revision (past.go). A watch that waits for a change, or for the disks, has no goroutine.
 //

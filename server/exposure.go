@@ -17,8 +17,14 @@ func (c *conn) serveExposure(i int32) error {
 	if err != nil {
 		return err
 	}
-	who := c.who.User()
-	c.startJob(func() {
+	who, bytes := c.who.User(), streamBytes+2*c.frameBytes
+	c.startJob(&c.expensiveJobs, func() {
+		ctx, stop := c.beginRead(i)
+		defer stop()
+		if !c.takeTurnUnlessLeft(ctx, i, bytes) {
+			c.release(i)
+			return
+		}
 		r := reply{flags: valid | done}
 		found := rights.FindExposure(c.cfg.Node.Users().All(), root, func(yield func(from, to string) bool) {
 			for _, t := range transfers {

@@ -14,12 +14,18 @@ import (
 
 // searchGone answers a LOG that asks for the service instances that are gone. In the durable mode, it
 // first waits until their files are durable.
-func (c *conn) searchGone(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
+func (c *conn) searchGone(ctx context.Context, i int32, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
 	if err := store.CheckPath(q.Path); err != nil {
+		return nil, err
+	}
+	if err := c.takeTurn(ctx, i, past.LogPeakBytes); err != nil {
 		return nil, err
 	}
 	all, began := c.cfg.Store.View(), time.Now()
 	for _, top := range services.RecordDirs() {
+		if c.srv.durable.NeededFor(all, top+q.Path) > 0 {
+			c.pauseTurn(i)
+		}
 		if _, err := c.srv.durable.AwaitView(ctx, all, top+q.Path, began); err != nil {
 			return nil, err
 		}

@@ -59,7 +59,7 @@ var errLargeAnswer = otherError("the request was carried out, but its answer is 
 // newInstances returns the server of the current request, which is about instances of services.
 func (c *conn) newInstances() *api.Instances {
 	return &api.Instances{
-		Node: c.cfg.Node, Store: c.cfg.Store,
+		Node: c.cfg.Node, Store: c.cfg.Store, Holder: &c.memory,
 		Write: api.Write{Who: c.who, Author: c.author, ToDisk: c.call.Durable},
 	}
 }

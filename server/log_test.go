@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -46,25 +45,6 @@ func TestLogFollowsNewRules(t *testing.T) {
 	setRule("read /c")
 	close(j.answers)
 	c.expect("flags 3 OTHER (permission denied)")
-}
-
-// A connection holds one page at a time, however many it asks for. Its other requests do not wait.
-func TestLogsTakeTurns(t *testing.T) {
-	j := silentJournal{newPast(t, time.Now()), make(chan struct{})}
-	c := dial(t, start(t, func(cfg *Config) { cfg.Store, cfg.Past = j.Store, past.New(j.Store, j) }))
-	c.send(a(proto.Request_LOG).tag(1).path("/b"))
-	poll.Until(t, "the journal is asked", func() bool { return j.Asked.Load() > 0 })
-	c.send(a(proto.Request_LOG).tag(2).path("/a/x")) // the history has this page
-	for range 100 {
-		c.send(a(get).path("/b"))
-		c.expect(`flags 3 rev 3 value "old"`)
-	}
-
-	close(j.answers)
-	for _, path := range []string{`"/b"`, `"/a/x"`} {
-		page := string(c.recv().Value)
-		assert.T(t, strings.Contains(page, path), page)
-	}
 }
 
 // A search of the history shares one processor with the other searches among hidden files.

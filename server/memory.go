@@ -77,10 +77,10 @@ func (c *conn) isThrottledLocked() bool {
 }
 
 // rechargeBuffers records the present size of the connection's buffers, which may have shrunk since the
-// last request. If the user is short of memory, it first drops the unused ones. It returns the size of the
+// last request. If idle buffers take too much memory, it first drops the unused ones. It returns the size of the
 // network's buffers.
 func (c *conn) rechargeBuffers() (network int) {
-	trims := c.memory.IsThrottled()
+	trims := !c.memory.MayKeepIdle()
 	network = c.pc.Buffers(trims)
 	c.memory.SetBuffer(api.Network, network)
 
@@ -93,6 +93,21 @@ func (c *conn) rechargeBuffers() (network int) {
 	c.chargeRequestsLocked()
 	c.signalRoomLocked() // other connections may have ended the throttling
 	return network
+}
+
+// trimIdleRequests drops what a connection without open requests keeps for later ones, if idle buffers take too
+// much memory.
+func (c *conn) trimIdleRequests() {
+	if c.memory.MayKeepIdle() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.requests.used == c.streams {
+		c.batches = nil
+		c.requests.shrink()
+		c.chargeRequestsLocked()
+	}
 }
 
 // keepView records that a read keeps a view in memory, until dropView.

@@ -23,7 +23,7 @@ func (c *conn) readAtRev(rd *read) error {
 	v, err := c.cfg.Store.At(rd.rev)
 	switch {
 	case errors.Is(err, store.ErrFuture), err == nil && c.neededFor(v, rd) > 0:
-		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.awaitView(ctx, rd) })
+		return c.readLater(rd, c.awaitView)
 	case errors.Is(err, store.ErrTooLate) && c.call.Past:
 		if err := rd.checkRights(visible.New(c.ctx, c.cfg.Store.View(), rd.who.User())); err != nil {
 			return err
@@ -33,7 +33,7 @@ func (c *conn) readAtRev(rd *read) error {
 		}
 		// The view comes from the journal, and durable.Tracker can vouch only for views of the live store.
 		rd.onDisk = false
-		return c.readLater(rd, func(ctx context.Context) (store.View, error) { return c.pastView(ctx, rd) })
+		return c.readLater(rd, c.pastView)
 	case err == nil:
 		c.answerRead(v, rd)
 	}
@@ -41,15 +41,21 @@ func (c *conn) readAtRev(rd *read) error {
 }
 
 // readLater answers a read from the view that await returns.
-func (c *conn) readLater(rd *read, await func(context.Context) (store.View, error)) error {
+func (c *conn) readLater(rd *read, await func(context.Context, *read) (store.View, error)) error {
 	return c.startStream(rd.index, func(ctx context.Context) error {
-		v, err := await(ctx)
-		if err = cmp.Or(err, ctx.Err()); err == nil {
-			c.keepView(rd, v)
-			defer c.dropView(rd)
-			c.answerLongRead(ctx, v, rd)
+		v, err := await(ctx, rd)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
 		}
-		return err
+		c.keepView(rd, v)
+		defer c.dropView(rd)
+		if !c.hasTurn(rd.index) && rd.isExpensive(v, rd.who.User()) {
+			if err := c.takeTurn(ctx, rd.index, rd.peakBytes(v)); err != nil {
+				return err
+			}
+		}
+		c.answerLongRead(ctx, v, rd)
+		return nil
 	})
 }
 
@@ -65,13 +71,15 @@ func (c *conn) awaitView(ctx context.Context, rd *read) (store.View, error) {
 	return c.srv.durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
 }
 
-// awaitPast waits until the client may see the revision that a read takes from this node's journal. That
-// journal may have changes that are on no other disk yet.
+// awaitPast waits until the client may see the revision that a read takes from this node's journal, which may
+// have changes that are on no other disk yet. It then waits for the read's turn.
 func (c *conn) awaitPast(ctx context.Context, rd *read) error {
-	if c.showsPresent(rd) {
-		return nil
+	if !c.showsPresent(rd) {
+		if err := c.srv.durable.AwaitRev(ctx, rd.rev, rd.path, time.Now()); err != nil {
+			return err
+		}
 	}
-	return c.srv.durable.AwaitRev(ctx, rd.rev, rd.path, time.Now())
+	return c.takeTurn(ctx, rd.index, past.ReadBytes)
 }
 
 // pastView returns the state at the revision of a read from the journal of this node.
@@ -120,8 +128,12 @@ func (c *conn) streamPastWalk(ctx context.Context, rd *read) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if !goesOn {
+		if !goesOn || part.IsLast() {
 			break
+		}
+		c.dropView(rd)
+		if err := c.takeTurn(ctx, rd.index, past.ReadBytes); err != nil {
+			return err
 		}
 	}
 	c.awaitFinish(rd.index, &reply{flags: done})
@@ -148,6 +160,9 @@ func (c *conn) servePastRev(i int32) error {
 				return err
 			}
 		}
+		if err := c.takeTurn(ctx, i, past.ReadBytes); err != nil {
+			return err
+		}
 		var rev int64
 		if byTime {
 			rev, err = c.cfg.Past.RevAt(ctx, at)
@@ -161,8 +176,7 @@ func (c *conn) servePastRev(i int32) error {
 	})
 }
 
-// serveLog answers with a page of past changes. A page can occupy megabytes until the client reads it,
-// so a connection's LOG requests run one at a time.
+// serveLog answers with a page of past changes.
 func (c *conn) serveLog(i int32) error {
 	if len(c.call.Path) > store.MaxPath {
 		return store.ErrBadPath
@@ -175,30 +189,21 @@ func (c *conn) serveLog(i int32) error {
 		return errLogFilter
 	}
 	c.srv.durable.NoteSeen()
-	if c.logTurn == nil {
-		c.logTurn = make(chan struct{}, 1)
-	}
 
 	return c.startStream(i, func(ctx context.Context) error {
-		select {
-		case c.logTurn <- struct{}{}:
-			defer func() { <-c.logTurn }()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 		if !local {
 			err := c.cfg.Node.Sync(ctx)
 			if err != nil {
 				return err
 			}
 		}
-		page, err := c.searchLog(ctx, q, who)
+		page, err := c.searchLog(ctx, i, q, who)
 		if err != nil {
 			return err
 		}
 		value, err := json.Marshal(page)
 		if err == nil {
-			c.awaitFinish(i, &reply{flags: valid | done, value: value})
+			c.finishBuilt(i, &reply{flags: valid | done, value: value})
 		}
 		return err
 	})
@@ -206,14 +211,18 @@ func (c *conn) serveLog(i int32) error {
 
 // searchLog returns a page when the client may see it. A search can take long, and begins again if
 // the client's rights have changed meanwhile.
-func (c *conn) searchLog(ctx context.Context, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
+func (c *conn) searchLog(ctx context.Context, i int32, q past.LogQuery, who *rights.Login) (*proto.LogPage, error) {
 	if q.Gone != nil {
-		return c.searchGone(ctx, q, who)
+		return c.searchGone(ctx, i, q, who)
 	}
 	for {
+		if err := c.takeTurn(ctx, i, past.LogPeakBytes); err != nil {
+			return nil, err
+		}
 		user := who.User()
 		page, err := c.cfg.Past.Log(ctx, q, user)
-		if err == nil && len(page.Changes) > 0 {
+		if err == nil && len(page.Changes) > 0 && !c.srv.durable.IsShown(q.Path, page.Changes[0].Rev) {
+			c.pauseTurn(i)
 			err = c.srv.durable.AwaitRev(ctx, page.Changes[0].Rev, q.Path, time.Now())
 		}
 		if err != nil || who.User() == user {

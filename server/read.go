@@ -408,7 +408,10 @@ func (b *readBatch) recycle() {
 }
 
 // Flush writes the queued responses.
-func (b *readBatch) Flush() { b.c.pc.Flush() }
+func (b *readBatch) Flush() {
+	b.c.pc.Flush()
+	b.c.trimIdleRequests()
+}
 
 // listForm tells the forms of a GETDIR or WALK apart. With an offset and no limit, the request has
 // the form of 2012, and asks for the one entry at that offset. Otherwise it has the form of 2011,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
@@ -11,60 +12,115 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// maxWorkers is how many long reads of one connection are served at a time. Others wait.
+// maxWorkers is how many jobs of one jobQueue run at a time. Others wait.
 const maxWorkers = 4
 
-// startJob passes a job to a worker, unless the connection has ended. There are never more waiting
-// jobs than outstanding requests.
-func (c *conn) startJob(job func()) {
+// jobQueue has the reads of a connection that need a goroutine. conn.mu guards it.
+type jobQueue struct {
+	waiting []func() // never more than there are outstanding requests
+	workers int
+}
+
+// startJob passes a job to a worker of q, unless the connection has ended.
+func (c *conn) startJob(q *jobQueue, job func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return
 	}
-	c.jobs = append(c.jobs, job)
-	if c.workers < maxWorkers {
-		c.workers++
-		c.running.Go(c.runJobs)
+	q.waiting = append(q.waiting, job)
+	if q.workers < maxWorkers {
+		q.workers++
+		c.running.Go(func() { c.runJobs(q) })
 	}
 }
 
 // runJobs is a worker: it runs jobs until none waits.
-func (c *conn) runJobs() {
+func (c *conn) runJobs(q *jobQueue) {
 	for {
 		c.mu.Lock()
-		if len(c.jobs) == 0 {
-			c.workers--
-			c.jobs = nil
+		if len(q.waiting) == 0 {
+			q.workers--
+			q.waiting = nil
 			c.mu.Unlock()
 			return
 		}
-		job := c.jobs[0]
-		c.jobs[0] = nil
-		c.jobs = c.jobs[1:]
+		job := q.waiting[0]
+		q.waiting[0] = nil
+		q.waiting = q.waiting[1:]
 		c.mu.Unlock()
 		job()
 	}
 }
 
-// startRead has a worker answer a read that may take long. The read's context ends when the request is
-// cancelled, and when the client closes its sending half, which looks the same as a client that has
-// left. A throttled search then wakes up, and finds out whether it has to end: see endingWithRequest.
+// startRead has a worker answer a read that may take long.
 func (c *conn) startRead(v store.View, rd read) {
 	c.keepView(&rd, v)
-	c.startJob(func() {
-		defer c.dropView(&rd)
-		ctx, stop := context.WithCancel(c.ctx)
-		defer stop()
-		c.mu.Lock()
-		if s := &c.requests.all[rd.index]; s.silent || c.leaving {
-			stop()
-		} else {
-			s.stop = stop
+	c.startJob(&c.cheapJobs, func() {
+		if rd.isExpensive(v, rd.who.User()) {
+			c.startExpensiveRead(v, &rd)
+			return
 		}
-		c.mu.Unlock()
+		defer c.dropView(&rd)
+		ctx, stop := c.beginRead(rd.index)
+		defer stop()
 		c.answerLongRead(ctx, v, &rd)
 	})
+}
+
+// startExpensiveRead answers a read from v when its turn has come. Until then, the read keeps v only if the client
+// has asked for that revision, which the history may drop meanwhile.
+func (c *conn) startExpensiveRead(v store.View, rd *read) {
+	bytes, applied := rd.peakBytes(v), v.Applied()
+	view := func(ctx context.Context) (store.View, error) { return c.viewSince(ctx, applied, rd) }
+	if rd.rev > 0 {
+		view = func(context.Context) (store.View, error) { return v, nil }
+	} else {
+		c.dropView(rd)
+	}
+
+	c.startJob(&c.expensiveJobs, func() {
+		defer c.dropView(rd)
+		ctx, stop := c.beginRead(rd.index)
+		defer stop()
+		if !c.takeTurnUnlessLeft(ctx, rd.index, bytes) {
+			c.release(rd.index)
+		} else if v, err := view(c.ctx); err != nil {
+			c.awaitFinish(rd.index, failed(err))
+		} else {
+			c.keepView(rd, v)
+			c.answerLongRead(ctx, v, rd)
+		}
+	})
+}
+
+// viewSince returns the state at a revision that the client may see. If the history has dropped that revision,
+// it returns the present state.
+func (c *conn) viewSince(ctx context.Context, rev int64, rd *read) (store.View, error) {
+	v, err := c.cfg.Store.At(rev)
+	if err == nil {
+		return v, nil
+	}
+	if v = c.cfg.Store.View(); c.neededFor(v, rd) == 0 {
+		return v, nil
+	}
+	c.pauseTurn(rd.index)
+	return c.srv.durable.AwaitView(ctx, v, rd.shownPath(), time.Now())
+}
+
+// beginRead returns the context for the job of request i. It ends when the request is cancelled, and when the
+// client closes its sending half, which looks the same as a client that has left. A read that sleeps then wakes
+// up, and finds out whether it has to end: see hasLeft.
+func (c *conn) beginRead(i int32) (context.Context, context.CancelFunc) {
+	ctx, stop := context.WithCancel(c.ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := &c.requests.all[i]; s.silent || c.leaving {
+		stop()
+	} else {
+		s.stop = stop
+	}
+	return ctx, stop
 }
 
 // answerLongRead answers a read of any kind, and blocks while the client does not read its responses. If
@@ -74,7 +130,7 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 		c.release(rd.index)
 		return
 	}
-	v := c.endingWithRequest(visible.New(ctx, all, rd.who.User()), rd.index)
+	v := visible.New(ctx, all, rd.who.User()).EndingIf(func() bool { return c.hasLeft(rd.index) })
 	if rd.below {
 		if *rd.glob = rd.globIn(v); rd.page != nil {
 			rd.page.search.Glob = *rd.glob
@@ -100,19 +156,13 @@ func (c *conn) answerLongRead(ctx context.Context, all store.View, rd *read) {
 	c.awaitFinish(rd.index, &last)
 }
 
-// endingWithRequest returns a view whose searches end soon after request i was cancelled, or its client has
-// left. A client that has closed only its sending half still wants its responses, so a probe tells the two
-// apart. A response has to follow the probe.
-func (c *conn) endingWithRequest(v visible.View, i int32) visible.View {
-	return v.EndingIf(func() bool {
-		c.mu.Lock()
-		isStream := c.requests.all[i].stream // A half-close drops streams without a response.
-		c.mu.Unlock()
-		if c.isUnwanted(i) {
-			return true
-		}
-		return !isStream && c.pc.Probe() != nil
-	})
+// hasLeft reports whether request i was cancelled, or its client has left. A client that has closed only its
+// sending half still wants its responses, so a probe tells the two apart. After false, a response has to follow.
+func (c *conn) hasLeft(i int32) bool {
+	c.mu.Lock()
+	isStream := c.requests.all[i].stream // A half-close drops streams without a response.
+	c.mu.Unlock()
+	return c.isUnwanted(i) || !isStream && c.pc.Probe() != nil
 }
 
 // isUnwanted reports whether request i was cancelled, or its connection has ended.
@@ -146,11 +196,17 @@ func (c *conn) streamWalk(v visible.View, rd *read, onDisk bool) {
 		flags |= isDurable
 	}
 	search := v.Search
-	if dir := rd.glob.Dir(); rd.queued && rd.glob.String() == strings.TrimSuffix(dir, "/")+"/*" {
+	if rd.readsPlace() {
 		search = func(_ store.Search, fn func(*store.File) bool) { v.Place(*rd.glob, rd.place, fn) }
 	}
 
 	search(store.Search{Glob: *rd.glob}, c.walkSender(rd, flags))
+}
+
+// readsPlace reports whether the read is a WALK for a place in the queue of a lock.
+func (rd *read) readsPlace() bool {
+	return rd.queued && rd.stream && rd.page == nil && rd.glob != nil &&
+		rd.glob.String() == strings.TrimSuffix(rd.glob.Dir(), "/")+"/*"
 }
 
 // walkSender returns a function that sends the files of a WALK from its offset on. That function returns

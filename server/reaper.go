@@ -41,6 +41,9 @@ type connSample struct {
 	progress uint64 // grows with the bytes that the client sends or reads
 	unread   int    // bytes of responses that wait for the client to read; 0: none
 	owed     uint64 // identifies a request that has arrived only in part, or is 0: see proto.Conn.Owed
+
+	delivered uint64    // grows while the client reads its waiting responses
+	movedAt   time.Time // the first of the checks in a row that have seen this value of delivered
 }
 
 // readsNothing reports whether the client has read none of its waiting responses since an earlier
@@ -55,6 +58,9 @@ func (s connSample) readsNothing(since connSample) bool {
 func (s connSample) readsSlowly(since connSample) bool {
 	return s.unread > 0 && since.unread > 0 && s.progress-since.progress < minProgress
 }
+
+// hasStalled reports whether the client has read none of its waiting responses for api.StallTime.
+func (s connSample) hasStalled() bool { return s.unread > 0 && time.Since(s.movedAt) >= api.StallTime }
 
 // sendsSlowly reports whether less than minProgress has arrived of the rest of a request.
 func (s connSample) sendsSlowly(since connSample) bool {
@@ -85,7 +91,10 @@ func (r *reaper) takeSamples() (before map[*conn]connSample) {
 	for _, c := range r.srv.allConns() {
 		now := connSample{owed: c.pc.Owed(), progress: c.pc.Progress()}
 		if c.pc.Stuck() {
-			now.unread = c.pc.Pending()
+			now.unread, now.delivered, now.movedAt = c.pc.Pending(), c.pc.Delivered(), time.Now()
+			if earlier := before[c]; earlier.unread > 0 && earlier.delivered == now.delivered {
+				now.movedAt = earlier.movedAt
+			}
 		}
 		if now.unread > 0 || now.owed != 0 {
 			r.samples[c] = now
@@ -117,8 +126,8 @@ func (r *reaper) limitMemory() {
 		buffers, now := c.rechargeBuffers(), r.samples[c]
 		if now.unread > 0 || c.memory.Keeps() {
 			readers = append(readers, api.Backlog{
-				Holder: &c.memory, Unread: max(0, now.unread-buffers), IsSlow: now.readsSlowly(before[c]),
-				Disconnect: c.endReader,
+				Holder: &c.memory, Unread: max(0, now.unread-buffers-c.memory.Reading()),
+				IsSlow: now.readsSlowly(before[c]), IsStalled: now.hasStalled(), Disconnect: c.endReader,
 			})
 		}
 	}

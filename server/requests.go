@@ -129,7 +129,7 @@ func (c *conn) tryFinish(i int32, r *reply) bool {
 // awaitFinish ends a request with its last response. It blocks while the client leaves too much unread.
 func (c *conn) awaitFinish(i int32, r *reply) {
 	for !c.tryFinish(i, r) {
-		if c.awaitOutput() != nil {
+		if c.awaitOutput(i) != nil {
 			c.release(i)
 			break
 		}
@@ -148,15 +148,19 @@ func (c *conn) awaitSend(i int32, r *reply) bool {
 		if silent || ok {
 			return ok
 		}
-		if c.awaitOutput() != nil {
+		if c.awaitOutput(i) != nil {
 			return false
 		}
 	}
 }
 
-// awaitOutput blocks while the client leaves too much unread. It returns an error if the connection has
-// ended.
-func (c *conn) awaitOutput() error {
+// awaitOutput blocks request i while the client leaves too much unread. It returns an error if the connection
+// has ended.
+func (c *conn) awaitOutput(i int32) error {
+	if c.pc.Flush(); c.pc.Pending() == 0 {
+		return c.pc.Err()
+	}
+	c.pauseTurn(i)
 	c.blocked.Add(1)
 	defer c.blocked.Add(-1)
 	return c.pc.Await()
@@ -195,6 +199,7 @@ func (c *conn) release(i int32) {
 func (c *conn) releaseLocked(i int32) {
 	c.removeStreamLocked(i)
 	c.memory.Release(int(c.requests.all[i].reserved))
+	c.requests.all[i].turn.End()
 	c.requests.release(i)
 	c.signalRoomLocked()
 }
@@ -217,6 +222,7 @@ type request struct {
 	stop    context.CancelFunc // stop ends the request's search, or the delay of its response. It may be nil.
 	running *stream            // the stream that serves the request; may be nil
 	watch   *visible.Changes   // the changes that a WATCH or WAIT follows; may be nil
+	turn    *api.Turn          // the permission for an expensive read; may be nil
 
 	// The client has asked for a store.Stamp, the cluster and recent revision that its retryable writes
 	// have to name.

@@ -80,7 +80,7 @@ func TestThrottledSearchesEndWithTheirConnection(t *testing.T) {
 func (w *twins) searching() (n int) {
 	for c := range w.all.conns() {
 		c.mu.Lock()
-		n += c.workers
+		n += c.cheapJobs.workers + c.expensiveJobs.workers
 		c.mu.Unlock()
 	}
 	return n

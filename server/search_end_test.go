@@ -141,7 +141,9 @@ func (w *twins) pace() *rights.Pace {
 func (w *twins) busyWorkers() (n int) {
 	for c := range w.all.conns() {
 		c.mu.Lock()
-		n += c.workers - len(c.jobs)
+		for _, q := range []jobQueue{c.cheapJobs, c.expensiveJobs} {
+			n += q.workers - len(q.waiting)
+		}
 		c.mu.Unlock()
 	}
 	return n

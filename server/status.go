@@ -11,7 +11,7 @@ import (
 
 func (c *conn) serveStatus(i int32) error {
 	who := c.who
-	c.startJob(func() {
+	c.startJob(&c.cheapJobs, func() {
 		r := reply{flags: valid | done}
 		var st *proto.Status
 		if st, r.err = api.StatusAfterRead(c.ctx, c.cfg.Node); r.err == nil {
@@ -38,7 +38,7 @@ func (c *conn) serveClients(i int32) error {
 	if !c.who.User().IsAdmin() {
 		return errNoAccess
 	}
-	c.startJob(func() {
+	c.startJob(&c.cheapJobs, func() {
 		r := reply{flags: valid | done}
 		r.value, r.err = json.Marshal(c.cfg.Node.Clients(c.ctx))
 		c.awaitFinish(i, &r)

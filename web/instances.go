@@ -62,7 +62,7 @@ func (rq *request) registerInstance() error {
 
 // newInstances returns the server of a request about instances of services.
 func (rq *request) newInstances() *api.Instances {
-	in := &api.Instances{Node: rq.cfg.Node, Store: rq.cfg.Store, Write: rq.write}
+	in := &api.Instances{Node: rq.cfg.Node, Store: rq.cfg.Store, Holder: connOf(rq.r).holder(), Write: rq.write}
 	in.Write.Who, in.Write.Author = rq.who, rq.who.Author(rq.remoteHost())
 	return in
 }

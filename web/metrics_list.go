@@ -44,6 +44,7 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "client_watches_max", "Limit on the watches of clients (-max-watches).", st.MaxStreams)
 	gauge(to, "client_memory_bytes", "Memory of clients' connections, watches and open requests.", s.limits.Ledger.Used())
 	gauge(to, "client_memory_max_bytes", "Limit on the memory of clients.", s.limits.Most().Memory)
+	gauge(to, "client_reads_waiting", "Expensive reads that wait for their turn.", s.limits.Ledger.WaitingReads())
 	counter(to, "clients_refused_total",
 		"Clients, watches and requests that the node has refused because it was full, over TCP and HTTP.", st.Refused)
 	gauge(to, "sessions", "Sessions in the cluster.", st.Sessions)

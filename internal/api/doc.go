@@ -14,6 +14,7 @@
 //	is an instance listed, or drained?             instances.go, drains.go
 //	may another client or watch begin?             limits.go: Limits
 //	how much memory may a user's clients take?     limits_memory.go: Ledger
+//	when may an expensive read run?                limits_turns.go: Turn
 //	may a watch cross a recovery?                  watch_start.go: Watch
 //	what are an error's code, detail and status?   errors.go: the table problems
 //	which steps begin, renew and use a session?    sessions.go

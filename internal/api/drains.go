@@ -18,8 +18,12 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// drainsAtOnce is how many requests of Drain a node serves at a time.
-const drainsAtOnce = 4
+// drainBytes estimates the memory of a drain without instances, and drainedBytes what each instance adds. A drain
+// reads whole services.
+const (
+	drainBytes   = 256 << 10
+	drainedBytes = 1 << 10
+)
 
 // Drain drains or undrains instances. markRev is as in services.DrainRun.
 //
@@ -34,13 +38,6 @@ func (in *Instances) Drain(ctx context.Context, q proto.DrainRequest, markRev *i
 	run.MarkRev, in.Write.Reason = markRev, q.Reason
 	if err := in.Node.Sync(ctx); err != nil {
 		return nil, err
-	}
-	running := in.Node.Limits().drains
-	select {
-	case running <- struct{}{}:
-		defer func() { <-running }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 
 	for round, conflicts, goesOn := uint64(0), 0, true; goesOn; round++ {
@@ -68,6 +65,13 @@ func idOfRound(id store.WriteID, round uint64) store.WriteID {
 
 // drainOnce plans and commits the next transaction of a run, and reports whether the run needs a further one.
 func (in *Instances) drainOnce(ctx context.Context, run *services.DrainRun, id store.WriteID) (goesOn bool, err error) {
+	instances := FilesBelow(in.Store.View(), services.DefaultDir)
+	turn, err := in.Holder.AwaitTurn(ctx, drainBytes+drainedBytes*instances)
+	if err != nil {
+		return false, err
+	}
+	defer turn.End()
+
 	v, began := in.Store.View(), time.Now()
 	if first, isRepeated := in.Store.Outcome(id.Key); isRepeated && !id.IsZero() {
 		if v, err = in.Store.At(first.Rev - 1); err != nil {
@@ -79,6 +83,7 @@ func (in *Instances) drainOnce(ctx context.Context, run *services.DrainRun, id s
 	if seen.GaveUp() {
 		return false, context.Canceled
 	}
+	turn.Pause()
 
 	// Checks alone record the outcome under the id, so that a late repetition cannot end a later drain.
 	if err == nil && len(plan.Steps) > 0 && (plan.Writes || !id.IsZero()) {

@@ -100,7 +100,6 @@ var problems = []struct {
 	{errMemory, proto.Response_OTHER, proto.ReasonNodeFull, errMemory.Error(), http.StatusServiceUnavailable},
 	{ErrFull, proto.Response_OTHER, proto.ReasonNodeFull, proto.DetailNodeFull, http.StatusServiceUnavailable},
 	{errHTTPWatches, proto.Response_OTHER, proto.ReasonNodeFull, errHTTPWatches.Error(), http.StatusServiceUnavailable},
-	{past.ErrBusy, proto.Response_OTHER, "", past.ErrBusy.Error(), http.StatusServiceUnavailable},
 	{past.ErrLarge, proto.Response_OTHER, "", past.ErrLarge.Error(), http.StatusRequestEntityTooLarge},
 	{store.ErrQuota, proto.Response_OTHER, proto.ReasonOverQuota, ownText, http.StatusInsufficientStorage},
 	{durable.ErrNoJournals, proto.Response_OTHER, proto.ReasonNoJournals, ownText, http.StatusNotImplemented},

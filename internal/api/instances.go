@@ -20,6 +20,8 @@ import (
 type Instances struct {
 	Node  Node
 	Store *store.Store
+	// Holder pays for the plans of a drain. It may be nil.
+	Holder *Holder
 	// Write has what the client has sent with its request.
 	Write Write
 

@@ -132,8 +132,6 @@ type Limits struct {
 	Ledger   Ledger                 // the memory that each user's clients make the node keep
 
 	most LimitsConfig
-	// drains has an element for each drain that runs. A drain reads whole services, so further ones wait.
-	drains chan struct{}
 
 	mu      sync.Mutex
 	tcp     int // TCP clients in ordinary slots; tcp <= most.Clients
@@ -159,7 +157,6 @@ func NewLimits(most LimitsConfig) *Limits {
 		Bulk:   proto.ReadBufferBudget{Most: most.Buffers},
 		Ledger: Ledger{most: memory, accounts: make(map[Owner]*account), reads: allReads{maxBuilds: defaultMaxBuilds()}},
 		most:   most,
-		drains: make(chan struct{}, drainsAtOnce),
 		hosts:  make(map[netip.Addr]hostUse),
 	}
 }

@@ -68,8 +68,9 @@ func (o Owner) String() string {
 
 // Ledger has the accounts of all users that are connected. Any goroutine may use it.
 type Ledger struct {
-	most int64
-	used atomic.Int64 // the sum of account.used; it changes only under mu
+	most    int64
+	used    atomic.Int64 // the sum of account.used; it changes only under mu
+	buffers atomic.Int64 // the sum of account.buffers
 
 	mu        sync.Mutex // no other mutex is taken while it is held
 	accounts  map[Owner]*account
@@ -90,6 +91,9 @@ type account struct {
 	reads   userReads
 }
 
+// held returns all charges of the account. Ledger.mu is held.
+func (a *account) held() int64 { return a.used + a.reads.bytes.sum() }
+
 // Used returns the bytes that all accounts hold.
 func (l *Ledger) Used() int64 {
 	l.mu.Lock()
@@ -102,7 +106,7 @@ func (l *Ledger) UsedBy(owner Owner) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a := l.accounts[owner]; a != nil {
-		return a.used + a.reads.bytes.sum()
+		return a.held()
 	}
 	return 0
 }
@@ -194,6 +198,7 @@ func (a *account) add(reserved, buffers int64) {
 	a.used += reserved + buffers
 	a.ledger.overdraft += a.overdraft()
 	a.buffers.Add(buffers)
+	a.ledger.buffers.Add(buffers)
 	a.ledger.used.Add(reserved + buffers)
 }
 
@@ -230,10 +235,13 @@ func (h *Holder) reserve(bytes, share, spare int) (whyNot string) {
 	l, more := a.ledger, int64(bytes)
 	defer l.mu.Unlock()
 	held, left := a.used+more, l.free()+l.overdraft-a.overdraft()+int64(spare)-more
-	// Reads end soon, and later ones get less. So they count only where the memory would run out.
-	if held/int64(share) > left || (held+a.reads.bytes[sharedPool])/clientShare > left-l.reads.bytes[sharedPool] {
+	// Reads end soon, and later ones get less. So they count only where the memory would run out, and those of
+	// other users only as far as this account holds as much.
+	own := a.reads.bytes[sharedPool]
+	reads := own + min(l.reads.bytes[sharedPool]-own, a.used)
+	if held/int64(share) > left || (held+own)/clientShare > left-reads {
 		return fmt.Sprintf("%v holds %s, and all clients hold %s of the %s of memory that they may use",
-			a.owner, megabytes(a.used+a.reads.bytes.sum()), megabytes(l.used.Load()+l.reads.bytes.sum()), megabytes(l.most))
+			a.owner, megabytes(a.held()), megabytes(l.used.Load()+l.reads.bytes.sum()), megabytes(l.most))
 	}
 	h.reserved += more
 	a.add(more, 0)
@@ -279,6 +287,22 @@ func (h *Holder) IsThrottled() bool {
 func (h *Holder) MayQueue(buffers int) bool {
 	h.SetBuffer(Network, buffers)
 	return !h.IsThrottled()
+}
+
+// idleShare is the fraction of the limit up to which idle connections keep their buffers. It is smaller than what
+// connections and watches leave free, so that idle buffers refuse no client.
+const idleShare = 32
+
+// MayKeepIdle reports whether the connection may keep grown buffers for later requests. It takes no lock.
+func (h *Holder) MayKeepIdle() bool {
+	a := h.account.Load()
+	return a == nil || a.ledger.buffers.Load() <= a.ledger.most/idleShare && !h.IsThrottled()
+}
+
+// MayKeep implements proto.OutputBudget.
+func (h *Holder) MayKeep(buffers int) bool {
+	h.SetBuffer(Network, buffers)
+	return h.MayKeepIdle()
 }
 
 var _ proto.OutputBudget = (*Holder)(nil)

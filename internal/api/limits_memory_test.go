@@ -2,7 +2,6 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"net/netip"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/proto"
-	"github.com/ha/doozer/store"
 )
 
 const unit = bufferStep
@@ -105,61 +103,11 @@ func TestPendingConnectionsFitTheMemory(t *testing.T) {
 	assert.Equal(t, l.Most().Strangers+2, l.Usage().Pending[TCP])
 }
 
-// readerCase is a reader whose memory is in units.
-type readerCase struct {
-	user        string
-	unread, old int
-	isSlow      bool
-}
-
-func TestChooseReaders(t *testing.T) {
-	for name, c := range map[string]struct {
-		readers []readerCase
-		want    string
-	}{
-		"enough is free":            {[]readerCase{{"a", 50, 0, true}}, "[]"},
-		"the largest, and no other": {[]readerCase{{"a", 10, 0, true}, {"a", 30, 0, true}, {"a", 20, 0, true}}, "[1]"},
-		"one that reads stays":      {[]readerCase{{"a", 10, 0, true}, {"a", 200, 0, false}}, "[0]"},
-		"the heaviest user": {
-			[]readerCase{{"a", 0, 45, true}, {"b", 0, 25, true}, {"b", 0, 20, true}, {"b", 0, 20, true}}, "[1]",
-		},
-		"one backup finishes":      {[]readerCase{{"a", 0, 500, false}, {"b", 1, 0, true}}, "[]"},
-		"a slow old tree does not": {[]readerCase{{"a", 0, 500, true}, {"b", 1, 0, true}}, "[0]"},
-		"many old trees": {
-			[]readerCase{{"a", 0, 50, false}, {"b", 0, 40, false}, {"b", 0, 45, false}, {"c", 1, 0, true}}, "[2]",
-		},
-	} {
-		l := ledgerOf(100)
-		var readers []*weighedReader
-		numbers := make(map[*weighedReader]int)
-		for i, r := range c.readers {
-			w := &weighedReader{account: l.holderOf(r.user).account.Load(), old: int64(r.old * unit)}
-			w.Unread, w.IsSlow = r.unread*unit, r.isSlow
-			readers, numbers[w] = append(readers, w), i
-		}
-		var chosen []int
-		for _, r := range chooseReaders(readers, l.Ledger.free()) {
-			chosen = append(chosen, numbers[r])
-		}
-		assert.Equal(t, c.want, fmt.Sprint(chosen), name)
-	}
-}
-
-// The readers of both ports count together, and each is disconnected once.
-func TestPortsShareTheMemory(t *testing.T) {
-	l := ledgerOf(100)
-	var ended []string
-	reader := func(name string, unread, own int) []Backlog {
-		h := l.holderOf("u")
-		h.Keep(h, store.Kept{Own: int64(own * unit)})
-		return []Backlog{{h, unread * unit, true, func(error) { ended = append(ended, name) }}}
-	}
-	st, err := store.New(store.Config{})
-	assert.Equal(t, nil, err)
-	l.Ledger.Relieve(HTTP, reader("http", 10, 30), st)
-	assert.Equal(t, 0, len(ended))
-	for range 2 {
-		l.Ledger.Relieve(TCP, reader("tcp", 20, 0), st)
-		assert.Equal(t, []string{"http"}, ended)
-	}
+// Idle connections keep their buffers only while those of all users are few.
+func TestIdleBuffersHaveASmallShare(t *testing.T) {
+	l := ledgerOf(320)
+	a, b := l.holderOf("a"), l.holderOf("b")
+	assert.T(t, a.MayKeep(6*unit) && b.MayKeep(4*unit))
+	assert.T(t, !b.MayKeep(5*unit) && !a.MayKeepIdle())
+	assert.T(t, b.MayKeep(0))
 }

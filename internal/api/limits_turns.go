@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"context"
 	"runtime"
+
+	"github.com/ha/doozer/store"
 )
 
 // This file admits the expensive reads of all ports. A read reserves its memory before it builds anything, and
@@ -11,7 +13,7 @@ import (
 // turns. readLoad.admit has the rule.
 //
 // A read waits only while another one holds a Turn, so the end of that Turn can start it. The holder of a Turn
-// must therefore not ask for a second one, and has to call Built before it waits for a client or a revision.
+// must therefore not ask for a second one, and has to call Built or Pause before it waits for a client or a revision.
 
 // Turn is the permission for one expensive read, with its memory. Its methods accept a nil Turn, and any goroutine
 // may call them.
@@ -143,6 +145,21 @@ func (t *Turn) Built(bytes int) {
 	l.startWaitingReads()
 }
 
+// Pause is Built for a read whose memory stays as it was estimated.
+func (t *Turn) Pause() {
+	if t == nil {
+		return
+	}
+	l := t.account.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t.isBuilding {
+		t.isBuilding = false
+		t.account.reads.building--
+		l.startWaitingReads()
+	}
+}
+
 // End frees the read's memory. Further calls do nothing.
 func (t *Turn) End() {
 	if t == nil {
@@ -154,6 +171,21 @@ func (t *Turn) End() {
 	if t.pool != noPool {
 		t.endLocked()
 	}
+}
+
+// Reading returns the bytes that the Turns of h have reserved.
+func (h *Holder) Reading() int { return int(h.reading.Load()) }
+
+// FilesBelow returns the number of files below a directory, for an estimate of a read's memory. Where a count would
+// take long, it returns the number of all files.
+func FilesBelow(v store.View, dir string) int {
+	if g, err := store.CompileGlob(dir); err == nil {
+		if s := (store.Search{Glob: g.OnlyBelow()}); v.CountsQuickly(s) {
+			return v.Count(s)
+		}
+	}
+	files, _ := v.Totals()
+	return files
 }
 
 // WaitingReads returns the number of expensive reads that wait for their turn.
@@ -171,6 +203,22 @@ func (a *account) readLoad() readLoad {
 		most: l.most, free: l.free(), own: a.reads.bytes, all: l.reads.bytes,
 		canBuildNow: a.reads.building < l.reads.maxBuilds,
 	}
+}
+
+// awaitsMemory reports whether the account's next read waits for memory, and not only for other reads to be built.
+func (a *account) awaitsMemory() bool { return a.reads.waiting.Len() > 0 && a.readLoad().canBuildNow }
+
+// awaitsOversizePool reports whether a read waits only because other users have filled the oversize pool.
+func (l *Ledger) awaitsOversizePool() bool {
+	for e := l.reads.line.Front(); e != nil; e = e.Next() {
+		a := e.Value.(*account)
+		s := a.readLoad()
+		s.all[oversizePool] = 0
+		if s.admit(a.reads.waiting.Front().Value.(*Turn).bytes) == oversizePool {
+			return true
+		}
+	}
+	return false
 }
 
 // tryStart reserves the read's memory if its user has room for it.

@@ -50,6 +50,10 @@ type LogGap struct {
 // frame. It also limits the result of Reader.GoneInstances.
 const LogBytes = 3 << 20
 
+// LogPeakBytes estimates the memory of Reader.Log or Reader.GoneInstances together with the JSON of the result. The
+// entries and their encoding each take up to LogBytes, and as much again while their buffers grow.
+const LogPeakBytes = 4 * LogBytes
+
 // LogPause is how long a search with LogFilter.Pauses runs. It then returns a page at the end of the
 // current journal segment.
 const LogPause = time.Second
@@ -68,7 +72,7 @@ func EntryBytes(e proto.LogEntry) int {
 
 // Log returns the newest changes that a query selects, of the files that a user may read now.
 // Changes that a recovery has dropped are left out. Errors: those of store.CompileGlob,
-// rights.ErrDenied, ErrBusy.
+// rights.ErrDenied.
 func (r *Reader) Log(ctx context.Context, q LogQuery, who *rights.User) (*proto.LogPage, error) {
 	return r.fillPage(ctx, &logSearch{LogQuery: q, who: who, pause: LogPause})
 }

@@ -20,6 +20,9 @@ type Part struct {
 	after, last string
 }
 
+// IsLast reports whether no further part follows.
+func (p Part) IsLast() bool { return p.last == "" }
+
 // Parts is like View, but also works if the files do not fit into memory at once. It yields the parts in
 // walk order. An error ends the sequence, for example if the journal drops the revision between two
 // parts.

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/meta/lineage"
@@ -59,12 +58,12 @@ func beginText(t time.Time) string {
 	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
 }
 
-var (
-	// ErrLarge is returned if a read needs all its files at once, and the node has no room for them.
-	ErrLarge = errors.New("the node has no room for so many old files: read fewer of them at a time")
-	// ErrBusy is returned if too many clients read old files.
-	ErrBusy = errors.New("too many clients read old files here: try again, or ask another node")
-)
+// ErrLarge is returned if a read needs all its files at once, and the node has no room for them.
+var ErrLarge = errors.New("the node has no room for so many old files: read fewer of them at a time")
+
+// ReadBytes estimates the memory of one read of a Reader, other than Log, with the output that waits for its
+// client. The old files themselves have their own limit: see Reader.room.
+const ReadBytes = 1 << 20
 
 // TooLateError says that neither the history nor the journal of a node has a state. It matches
 // store.ErrTooLate.
@@ -77,8 +76,7 @@ func (e *TooLateError) Is(target error) bool { return target == store.ErrTooLate
 
 // Limits of a Reader.
 const (
-	maxWaiting = 16               // requests that wait for the journal; beyond it ErrBusy
-	maxStall   = 25 * time.Second // a request ends if the journal makes no progress for so long
+	maxStall = 25 * time.Second // a request ends if the journal makes no progress for so long
 	// keepTime is how long old files stay cached after their last use, because a walk comes in pages.
 	keepTime  = 30 * time.Second
 	maxBytes  = 1e9 // the most bytes of cached old files
@@ -86,12 +84,12 @@ const (
 )
 
 // Reader reads the past of a node. Any goroutine may use it. One request at a time asks the
-// journal.
+// journal, in the order of arrival. That queue has no bound of its own: the ports admit only a few reads of each
+// user at a time.
 type Reader struct {
 	store   *store.Store
 	journal Journal
 	turn    chan struct{} // a semaphore, held by the request that reads the journal
-	waiting atomic.Int32  // the number of requests that wait to read the journal
 	times   timeIndex     // finds a time in the store's history
 
 	mu    sync.Mutex
@@ -113,7 +111,7 @@ func New(st *store.Store, j Journal) *Reader {
 }
 
 // View returns the state at a revision, for reads of a path, or of files that match a glob. Other
-// files can be missing there. Errors: store.ErrFuture, store.ErrTooLate, ErrLarge, ErrBusy.
+// files can be missing there. Errors: store.ErrFuture, store.ErrTooLate, ErrLarge.
 func (r *Reader) View(ctx context.Context, rev int64, path string) (store.View, error) {
 	p, err := r.readPart(ctx, Wanted{Rev: rev, Area: AreaOf(path)}, true)
 	if err == nil && p.last != "" {
@@ -158,7 +156,7 @@ func (r *Reader) readPart(ctx context.Context, w Wanted, whole bool) (Part, erro
 
 // RevAt returns the revision that the tree had at a time. It follows the rule of origin.RevAt. If a
 // recovery has dropped that revision, the result is the last kept revision before it. Errors:
-// store.ErrTooLate, ErrBusy.
+// store.ErrTooLate.
 func (r *Reader) RevAt(ctx context.Context, at time.Time) (rev int64, err error) {
 	if rev = r.times.findRev(r.store.View(), at); rev > 0 {
 		return rev, nil
@@ -178,10 +176,12 @@ func (r *Reader) askJournal(ctx context.Context, moment string, ask func(context
 	}
 	ctx, cancel := r.untilStalled(ctx)
 	defer cancel()
-	if err := r.takeTurn(ctx); err != nil {
-		return err
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	defer func() { <-r.turn }()
 
 	err := ask(ctx)
 	switch {
@@ -209,24 +209,6 @@ func (r *Reader) untilStalled(ctx context.Context) (context.Context, func()) {
 		}
 	}()
 	return ctx, func() { cancel(nil) }
-}
-
-// takeTurn acquires the semaphore r.turn. It returns ErrBusy if too many requests wait, or if the wait
-// times out.
-func (r *Reader) takeTurn(ctx context.Context) error {
-	defer r.waiting.Add(-1)
-	if r.waiting.Add(1) > maxWaiting {
-		return ErrBusy
-	}
-	select {
-	case r.turn <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-	}
-	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-		return ErrBusy
-	}
-	return ctx.Err()
 }
 
 // tooLate returns the error for a revision or time that the history does not have. why explains why the

@@ -231,16 +231,11 @@ func TestJournalHangs(t *testing.T) {
 			}()
 		}
 
-		busy := 0
 		for range 100 {
-			if err := <-results; errors.Is(err, past.ErrBusy) {
-				busy++
-			} else {
-				assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
-			}
+			err := <-results
+			assert.T(t, errors.Is(err, context.DeadlineExceeded), err)
 		}
 
-		assert.T(t, busy >= 80, busy)
 		assert.T(t, time.Since(begun) < 30*time.Second, time.Since(begun))
 		_, err := r.View(t.Context(), 18, "/a")
 		assert.Equal(t, nil, err)

@@ -70,6 +70,9 @@ func (c *Conn) SinceInput() time.Duration {
 	return time.Duration(c.tcpInfo().Last_data_recv) * time.Millisecond
 }
 
+// Acked returns how many bytes the other end has acknowledged, or 0 if that is unknown.
+func (c *Conn) Acked() uint64 { return c.tcpInfo().Bytes_acked }
+
 // QuietFor returns how long the TCP connection of rc has carried no data. That is 0 while this end has unread
 // input, or has not sent anything. ok is false unless the connection is established, and has lost no packet.
 // Unlike the program's own clock, the result does not depend on when the program gets to run.
@@ -253,6 +256,19 @@ func (f *FD) Silent() bool { return f.hasEvents(unix.POLLRDHUP) }
 
 // WasReset reports whether the other end receives nothing more: see Conn.WasReset.
 func (f *FD) WasReset() bool { return f.hasEvents(unix.POLLHUP) }
+
+// Acked returns how many bytes the other end has acknowledged: see Conn.Acked.
+func (f *FD) Acked() uint64 {
+	if !f.acquire() {
+		return 0
+	}
+	defer f.release()
+	info, err := unix.GetsockoptTCPInfo(int(f.fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0
+	}
+	return info.Bytes_acked
+}
 
 func (f *FD) hasEvents(events int16) (has bool) {
 	if f.acquire() {

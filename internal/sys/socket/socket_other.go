@@ -28,6 +28,9 @@ func (*Conn) WasReset() bool { return false }
 // RoundTrip returns 0.
 func (*Conn) RoundTrip() time.Duration { return 0 }
 
+// Acked returns 0.
+func (*Conn) Acked() uint64 { return 0 }
+
 // QuietFor returns false, because the system does not tell.
 func QuietFor(syscall.RawConn) (quiet time.Duration, ok bool) { return 0, false }
 
@@ -49,5 +52,6 @@ type FD struct{}
 func (*FD) Close()                    {}
 func (*FD) Silent() bool              { return false }
 func (*FD) WasReset() bool            { return false }
+func (*FD) Acked() uint64             { return 0 }
 func (*FD) Read([]byte) (int, error)  { return 0, errors.ErrUnsupported }
 func (*FD) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }

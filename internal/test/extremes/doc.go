@@ -9,10 +9,19 @@
 //   - heap: the memory that the process has gained is within the nodes' limits.
 //   - locks: another user keeps its lock. At the end, a further client of that user gets one.
 //
-// The checks count steps and bytes, so the speed of the machine has no effect. They measure the whole
-// process, so no other test may run in parallel.
+// That is Cluster.Run. Cluster.RunCrowds sends the costliest of these requests from many connections at once,
+// to nodes with many files. It also checks:
 //
-// source.go draws the values of fields, program.go the actions, cluster.go starts the nodes, and
-// properties.go has the checks. A new verb needs a row in tcp.go, a new route one in http.go, and a new call of
-// etcd's API one in cmd/doozer-etcd/extremes_test.go.
+//   - peak: the memory is within the nodes' limits while the requests run (peak.go).
+//   - light: another user and a backup are served, and never refused or disconnected (light.go).
+//   - progress: an answer that is read steadily is not cut off (scene.go).
+//   - fits: a fleet that fits by doc/limits.md is served (fleet.go).
+//
+// The checks count steps, bytes and virtual time, so the speed of the machine fails no test. They measure the
+// whole process, so no other test may run in parallel.
+//
+// source.go draws the values of fields, program.go the actions, crowd.go the crowds, and population.go the files
+// for them. cluster.go and journal.go start the nodes. properties.go and heap.go have the checks that all programs
+// share. A new verb needs a row in tcp.go, a new route one in http.go, and a new call of etcd's API one in
+// cmd/doozer-etcd/extremes_test.go.
 package extremes

@@ -18,7 +18,7 @@ import (
 func allCalls(t *testing.T, c *Cluster) []Call {
 	n := c.Nodes[0]
 	server, err := web.New(web.Config{
-		Store: n.Store, Node: n.Local, Past: n.Past, ID: n.ID, Counts: n.Counts, Secrets: c.Secrets,
+		Store: n.Store, Node: n.Local, Past: n.Past, ID: n.ID, Counts: n.Counts, Secrets: c.Secrets, Keys: c.Keys,
 	})
 	assert.Equal(t, nil, err)
 	l, err := virtual.Network(t).Listen("127.0.0.1:0")

@@ -3,6 +3,8 @@ package extremes
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -18,7 +20,6 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/client"
-	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -69,8 +70,8 @@ var routes = map[string]route{
 	"GET /v1/export":        {fields: "path=directory! at local"},
 	"POST /v1/check-edit":   {fields: "path=document!", body: (*Source).Value},
 
-	"GET /v1/services":            {fields: "service=directory tag=text gone local"},
-	"GET /v1/prometheus-sd":       {fields: "service=directory dir=directory"},
+	"GET /v1/services":            {fields: "service tag=text gone local"},
+	"GET /v1/prometheus-sd":       {fields: "service dir=directory"},
 	"POST /v1/drains/{path...}":   {fields: "host=text ttl force new dry-run id Doozer-Reason"},
 	"DELETE /v1/drains/{path...}": {fields: "host=text dry-run id Doozer-Reason"},
 
@@ -106,6 +107,7 @@ var httpFields = map[string]func(*Source) any{
 	"document":  func(s *Source) any { return s.Path() + OneOf(s, "", ".json", ".yaml", ".toml") },
 	"glob":      func(s *Source) any { return s.Glob() },
 	"session":   func(s *Source) any { return s.Session() },
+	"service":   func(s *Source) any { return OneOf(s, "s0", "s"+strconv.Itoa(s.Number()), s.Text(store.MaxPath)) },
 	"id":        func(s *Source) any { return s.WriteID() },
 	"rev":       func(s *Source) any { return s.Rev() },
 	"at":        func(s *Source) any { return OneOf[any](s, s.Rev(), "1s", "1h") },
@@ -164,16 +166,11 @@ func watchesBody(s *Source) []byte {
 
 // Routes returns a call for each route of the HTTP server at addr.
 func (c *Cluster) Routes(addr string) (calls []Call) {
-	stamp := c.fetchStamp(addr)
+	c.httpAddr = addr
+	stamp := c.fetchStamp()
 	dial := func(answers *Answers) (Conn, error) {
-		nc, err := c.Dial(addr)
-		if err != nil {
-			return nil, err
-		}
-		if answers != nil {
-			go readHTTP(nc, answers)
-		}
-		return httpConn{nc, stamp}, nil
+		nc, err := c.dialHTTP(answers)
+		return httpConn{nc, stamp}, err
 	}
 	for _, pattern := range slices.Sorted(maps.Keys(routes)) {
 		calls = append(calls, Call{pattern, routes[pattern].kind, dial})
@@ -181,25 +178,86 @@ func (c *Cluster) Routes(addr string) (calls []Call) {
 	return calls
 }
 
+func (c *Cluster) dialHTTP(answers *Answers) (net.Conn, error) {
+	nc, err := c.Dial(c.httpAddr)
+	if err == nil && answers != nil {
+		go readHTTP(nc, answers)
+	}
+	return nc, err
+}
+
+// fetch sends one request on a new connection. Any status but 200 is an error.
+func (c *Cluster) fetch(ctx context.Context, user, target string) (body []byte, err error) {
+	nc, err := c.dialHTTP(nil)
+	if err != nil {
+		return nil, err
+	}
+	defer nc.Close()
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	if err := writeGet(nc, user, target); err != nil {
+		return nil, err
+	}
+	r, err := http.ReadResponse(bufio.NewReader(nc), nil)
+	if err == nil {
+		body, err = io.ReadAll(r.Body)
+	}
+	if err == nil && r.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", r.Status, body)
+	}
+	return body, cmp.Or(ctx.Err(), err)
+}
+
+// writeGet sends a GET request of a user.
+func writeGet(nc net.Conn, user, target string) error {
+	login := base64.StdEncoding.EncodeToString([]byte(user + ":" + Secret))
+	_, err := Write(nc, fmt.Appendf(nil, "GET %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Basic %s\r\n\r\n", target, login))
+	return err
+}
+
 // fetchStamp returns the stamp that a write with an id needs.
-func (c *Cluster) fetchStamp(addr string) string {
-	web := http.Client{Transport: &http.Transport{DialContext: virtual.Dialer(c.t), DisableKeepAlives: true}}
-	r, err := web.Get("http://" + User + ":" + Secret + "@" + addr + "/v1/stamp")
+func (c *Cluster) fetchStamp() string {
+	body, err := c.fetch(c.t.Context(), User, "/v1/stamp")
 	assert.Equal(c.t, nil, err)
-	defer r.Body.Close()
 	var answer struct{ Stamp string }
-	assert.Equal(c.t, nil, json.NewDecoder(r.Body).Decode(&answer))
+	assert.Equal(c.t, nil, json.Unmarshal(body, &answer))
 	assert.NotEqual(c.t, "", answer.Stamp)
 	return answer.Stamp
 }
 
+// readHTTP reads responses until the connection ends.
 func readHTTP(nc net.Conn, answers *Answers) {
-	in := bufio.NewReader(nc)
-	for r, err := http.ReadResponse(in, nil); err == nil; r, err = http.ReadResponse(in, nil) {
-		answers.Note(r.StatusCode < http.StatusBadRequest, 0)
-		n, err := io.Copy(io.Discard, r.Body)
-		if answers.bytes.Add(n); err != nil {
+	in := bufio.NewReader(answers.Pace(nc))
+	for {
+		r, err := http.ReadResponse(in, nil)
+		if err != nil {
+			answers.noteClosed(err, false)
 			return
+		}
+		isAccepted := r.StatusCode < http.StatusBadRequest
+		answers.Note(isAccepted, 0)
+		if !isAccepted {
+			text, _ := io.ReadAll(io.LimitReader(r.Body, 256)) // the next read repeats an error
+			answers.noteRefusal(r.Status+" "+string(text), false)
+		}
+		if err := discardBody(r.Body, answers); err != nil {
+			answers.noteClosed(err, isAccepted)
+			return
+		}
+		answers.ended.Add(1)
+	}
+}
+
+// discardBody counts the bytes of a body as they arrive, because a stream has no end.
+func discardBody(body io.Reader, answers *Answers) error {
+	var part [2048]byte
+	for {
+		n, err := body.Read(part[:])
+		answers.bytes.Add(int64(n))
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
 		}
 	}
 }

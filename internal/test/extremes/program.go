@@ -6,7 +6,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/ha/doozer/internal/test/kit/worktest"
@@ -51,18 +50,6 @@ func Write(conn net.Conn, data []byte) (written int, err error) {
 		}
 	}
 	return written, nil
-}
-
-// Answers counts the answers that connections have read. Any goroutine may use it.
-type Answers struct{ all, accepted, bytes atomic.Int64 }
-
-// Note counts an answer, or a part of one.
-func (a *Answers) Note(isAccepted bool, bytes int) {
-	a.bytes.Add(int64(bytes))
-	a.all.Add(1)
-	if isAccepted {
-		a.accepted.Add(1)
-	}
 }
 
 // These limits keep a program short.
@@ -203,10 +190,19 @@ func (p *program) run() error {
 func (p *program) checkBatch(a *action) error {
 	c := p.cluster
 	var b batch
-	steps := worktest.Estimate(func() {
+	send := func() {
 		b = p.sendBatch(a)
 		c.awaitQuiet(&a.answers)
-	})
+	}
+	var steps worktest.Steps
+	if c.ChecksPeak {
+		var err error
+		if steps, err = c.newPeakMeter(len(p.opened) + a.width).measure(send); err != nil {
+			return err
+		}
+	} else {
+		steps = worktest.Estimate(send)
+	}
 	a.steps, b.loopSteps = a.steps+steps.All, steps.Loop
 	return c.checkBatch(b, len(p.opened))
 }

@@ -1,18 +1,11 @@
 package extremes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"path"
-	"runtime"
-	"runtime/metrics"
-	"slices"
 	"strings"
-	"time"
 
-	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/store"
 )
 
@@ -28,12 +21,6 @@ const (
 const (
 	entryBytes   = 150 // for each file and directory
 	freeMetadata = 128
-)
-
-// The memory that no limit of a node covers.
-const (
-	fixedHeap   = 4 << 20  // caches and pools of each node
-	heapPerConn = 16 << 10 // the test's own end of a connection
 )
 
 // batch describes the requests of one action in one round.
@@ -78,7 +65,7 @@ func (c *Cluster) checkAtEnd(conns int) error {
 func (c *Cluster) takeAnotherLock() error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), lease)
 	defer cancel()
-	db, err := c.clientConfig("bystander:"+Secret).Dial(ctx, c.Nodes[0].Addr)
+	db, err := c.clientConfig(bystander+":"+Secret).Dial(ctx, c.Nodes[0].Addr)
 	if err != nil {
 		return err
 	}
@@ -104,70 +91,6 @@ func (c *Cluster) checkState(conns int) error {
 		return fmt.Errorf("locks: the bystander has lost its lock: %w", err)
 	}
 	return c.checkHeap(conns)
-}
-
-// checkHeap checks the memory that the process has gained. Nodes look for slow readers once a second, so they
-// get a few seconds to return to their limits.
-func (c *Cluster) checkHeap(conns int) error {
-	node := clientMemory + bufferBytes + logBytes + 2*(c.census.tree+historyBytes) + fixedHeap
-	most := len(c.Nodes)*node + c.OtherMemory + conns*heapPerConn
-	if c.gained(heapWithGarbage()) <= most {
-		return nil
-	}
-	for seconds := 0; ; seconds++ {
-		kept := c.gained(liveHeap())
-		if kept <= most {
-			return nil
-		}
-		if seconds == 3 {
-			return fmt.Errorf("heap: the process has gained %d bytes, and may gain %d; it has %d goroutines, and most of its memory is from\n%s",
-				kept, most, runtime.NumGoroutine(), largestAllocations())
-		}
-		time.Sleep(time.Second)
-	}
-}
-
-// gained returns how much of a heap the program has caused, without the network's buffers. Go rounds their sizes
-// up.
-func (c *Cluster) gained(heap int) int {
-	return heap - c.baseline - virtual.Network(c.t).Buffered()*9/8
-}
-
-// liveHeap returns the bytes of all reachable objects and stacks.
-func liveHeap() int {
-	runtime.GC()
-	runtime.GC() // the second collection empties each sync.Pool
-	return heapWithGarbage()
-}
-
-func heapWithGarbage() int {
-	samples := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
-	metrics.Read(samples)
-	return int(samples[0].Value.Uint64() + samples[1].Value.Uint64())
-}
-
-// largestAllocations returns a line for each of the places in the code that keep most memory.
-func largestAllocations() string {
-	records := make([]runtime.MemProfileRecord, 1<<15)
-	n, _ := runtime.MemProfile(records, false)
-	byPlace := make(map[string]int64)
-	for _, r := range records[:min(n, len(records))] {
-		var names []string
-		frames := runtime.CallersFrames(r.Stack())
-		for f, more := frames.Next(); more && len(names) < 5; f, more = frames.Next() {
-			if !strings.HasPrefix(f.Function, "runtime.") {
-				names = append(names, path.Base(f.Function))
-			}
-		}
-		// A sample stands for the bytes since the previous one.
-		byPlace[strings.Join(names, " < ")] += max(r.InUseBytes(), r.InUseObjects()*int64(runtime.MemProfileRate))
-	}
-	places := slices.SortedFunc(maps.Keys(byPlace), func(a, b string) int { return cmp.Compare(byPlace[b], byPlace[a]) })
-	var lines []string
-	for _, place := range places[:min(4, len(places))] {
-		lines = append(lines, fmt.Sprintf("  about %d bytes: %s", byPlace[place], place))
-	}
-	return strings.Join(lines, "\n")
 }
 
 // census describes a tree. Its sizes follow the manual, and use none of the store's sums.

@@ -35,6 +35,7 @@ const (
 	smallFiles  theme = "small files"
 	largeValues theme = "large values"
 	longPaths   theme = "long paths"
+	everyday    theme = "everyday fields" // short paths, small values and cheap globs
 )
 
 func newSource(c *Cluster, seed uint64) *Source {
@@ -102,7 +103,7 @@ func (s *Source) Text(limit int) string {
 func (s *Source) Value() []byte {
 	quota := s.cluster.quota
 	switch s.cluster.theme {
-	case smallFiles, longPaths:
+	case smallFiles, longPaths, everyday:
 		return s.valueOf(OneOf(s, 0, 1, 100))
 	case largeValues:
 		return s.valueOf(quota / 40)
@@ -136,7 +137,7 @@ func (s *Source) newPath() string {
 	number := fmt.Sprintf("%06d", s.Number())
 	names, length := OneOf(s, 1, s.Amount(store.MaxNames-1)), s.length(store.MaxPath)
 	switch s.cluster.theme {
-	case smallFiles, largeValues:
+	case smallFiles, largeValues, everyday:
 		names, length = 1, 0
 	case longPaths:
 		length = store.MaxPath
@@ -181,6 +182,11 @@ func (s *Source) Directory() string {
 	return OneOf(s, Dir, Dir, Dir, Dir, "/", path.Dir(s.file().path), s.Path())
 }
 
+// selectiveGlobs are the formats of globs with which each of many programs watches a few files of its own.
+var selectiveGlobs = []string{
+	Dir + "/own-%d", Dir + "/own-%d/**", Dir + "/*/own-%d", Dir + "/*/own-%d/*", Dir + "/*/*/own-%d", Dir + "/**/own-%d",
+}
+
 // Glob returns a glob that matches all files, few, or none after a long comparison.
 func (s *Source) Glob() string {
 	switch s.shape.IntN(8) {
@@ -190,6 +196,10 @@ func (s *Source) Glob() string {
 		return OneOf(s, Dir+"/*", s.Path())
 	case 3:
 		return Dir + "/" + strconv.Itoa(s.Number()) + "/*"
+	}
+
+	if s.cluster.theme == everyday {
+		return OneOf(s, Dir+"/**", fmt.Sprintf(OneOf(s, selectiveGlobs...), s.Number()))
 	}
 
 	// The random beginning keeps an index from sharing the work for several globs.

@@ -2,15 +2,19 @@ package extremes
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"math"
 	"net"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/proto"
@@ -219,7 +223,7 @@ func (c *Cluster) Verbs() (calls []Call) {
 	dialed := 0
 	dial := func(answers *Answers) (Conn, error) {
 		dialed++
-		return c.dialTCP(c.Nodes[dialed%len(c.Nodes)].Addr, answers)
+		return c.dialTCP(c.Nodes[dialed%len(c.Nodes)].Addr, User, answers)
 	}
 	for _, name := range slices.Sorted(maps.Keys(verbs)) {
 		calls = append(calls, Call{name, verbs[name].kind, dial})
@@ -227,35 +231,30 @@ func (c *Cluster) Verbs() (calls []Call) {
 	return calls
 }
 
-// tcpConn is a connection on which the user has logged in.
+// tcpConn is a connection on which a user has logged in.
 type tcpConn struct {
 	net.Conn
 	tag   int32
 	stamp []byte
 }
 
-func (c *Cluster) dialTCP(addr string, answers *Answers) (Conn, error) {
+func (c *Cluster) dialTCP(addr, user string, answers *Answers) (*tcpConn, error) {
 	nc, err := c.Dial(addr)
 	if err != nil {
 		return nil, err
 	}
 	conn := &tcpConn{Conn: nc}
-	if err := conn.logIn(); err != nil {
+	if err := conn.logIn(user); err != nil {
 		return nil, errors.Join(err, nc.Close())
 	}
 	if answers != nil {
-		go func() {
-			in := bufio.NewReader(nc)
-			for r, err := readResponse(in); err == nil; r, err = readResponse(in) {
-				answers.Note(r.ErrCode == nil, len(r.Value)+len(r.GetPath())+32)
-			}
-		}()
+		go readFrames(nc, answers)
 	}
 	return conn, nil
 }
 
-func (c *tcpConn) logIn() error {
-	_, err := c.write(&request{Verb: proto.Request_ACCESS.Enum(), Value: []byte(User + ":" + Secret), Stamp: []byte{}})
+func (c *tcpConn) logIn(user string) error {
+	_, err := c.write(&request{Verb: proto.Request_ACCESS.Enum(), Value: []byte(user + ":" + Secret), Stamp: []byte{}})
 	if err != nil {
 		return err
 	}
@@ -286,6 +285,79 @@ func (c *tcpConn) write(q *request) (int, error) {
 		return 0, err
 	}
 	return Write(c.Conn, frame)
+}
+
+// readFrames reads responses until the connection ends.
+func readFrames(nc net.Conn, answers *Answers) {
+	in, isAmid := bufio.NewReader(answers.Pace(nc)), false
+	for {
+		if _, err := in.Peek(1); err != nil {
+			answers.noteClosed(err, isAmid)
+			return
+		}
+		r, err := skimResponse(in)
+		if err != nil {
+			answers.noteClosed(err, true)
+			return
+		}
+		answers.Note(!r.isError, r.bytes)
+		if r.isError {
+			answers.noteRefusal(r.detail, isAmid)
+		}
+		if isAmid = !r.isError && r.flags&uint64(proto.Response_DONE) == 0; !isAmid {
+			answers.ended.Add(1)
+		}
+	}
+}
+
+// skimmed is the part of a response that the test needs.
+type skimmed struct {
+	bytes   int
+	flags   uint64
+	isError bool
+	detail  string
+}
+
+// The numbers of the fields in skimmed.
+const flagsField, errCodeField, errDetailField = 2, 100, 101
+
+// skimResponse reads a response without keeping its value, so that the heap shows the memory of the node.
+func skimResponse(in *bufio.Reader) (r skimmed, err error) {
+	length, err := in.Peek(4)
+	if err != nil {
+		return r, err
+	}
+	r.bytes = 4 + int(binary.BigEndian.Uint32(length))
+	left := r.bytes
+	skip := func(n int) {
+		if left -= n; err == nil {
+			_, err = in.Discard(n)
+		}
+	}
+	for skip(4); left > 0 && err == nil; {
+		var head []byte
+		if head, err = in.Peek(min(left, 256)); err != nil {
+			break
+		}
+		// Each field is a varint, or begins with its length.
+		field, kind, tagBytes := protowire.ConsumeTag(head)
+		value, valueBytes := protowire.ConsumeVarint(head[max(tagBytes, 0):])
+		if tagBytes < 0 || valueBytes < 0 || kind != protowire.VarintType && kind != protowire.BytesType {
+			panic(fmt.Sprintf("a response has the field %x, which the test cannot skip", head))
+		}
+		switch content := head[tagBytes+valueBytes:]; field {
+		case flagsField:
+			r.flags = value
+		case errCodeField:
+			r.isError, r.detail = true, cmp.Or(r.detail, proto.Response_Err(value).String())
+		case errDetailField:
+			r.detail = string(content[:min(len(content), int(value))])
+		}
+		if skip(tagBytes + valueBytes); kind == protowire.BytesType {
+			skip(int(value))
+		}
+	}
+	return r, err
 }
 
 func readResponse(in io.Reader) (*proto.Response, error) {

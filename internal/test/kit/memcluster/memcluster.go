@@ -19,6 +19,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/sys/fsenv"
 	"github.com/ha/doozer/internal/sys/netenv"
 	"github.com/ha/doozer/internal/test/kit/memnet"
 	"github.com/ha/doozer/internal/test/kit/poll"
@@ -44,6 +45,12 @@ type Node struct {
 // loopback. In virtual time, any other IP address adds a host to the network.
 func StartNode(t testing.TB, cfg peer.Config) *Node {
 	t.Helper()
+	return StartNodeOn(t, fsenv.OS{}, cfg)
+}
+
+// StartNodeOn is StartNode with the file system that has the node's journal.
+func StartNodeOn(t testing.TB, disk fsenv.FS, cfg peer.Config) *Node {
+	t.Helper()
 	var log bytes.Buffer // the handler serializes writes
 	ready := make(chan peer.Started, 1)
 	cfg.Addr = cmp.Or(cfg.Addr, "127.0.0.1:0")
@@ -51,7 +58,7 @@ func StartNode(t testing.TB, cfg peer.Config) *Node {
 	cfg.Ready = func(s peer.Started) { ready <- s }
 
 	// The test's context ends before its cleanup functions, which may still need the node.
-	ctx, stop := context.WithCancel(context.WithoutCancel(virtual.Context(t)))
+	ctx, stop := context.WithCancel(context.WithoutCancel(fsenv.With(virtual.Context(t), disk)))
 	n := &Node{stop: stop, ended: make(chan struct{})}
 	addr, ok := ownHost(t, cfg.Addr)
 	if ok {

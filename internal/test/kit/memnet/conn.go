@@ -12,7 +12,7 @@ import (
 )
 
 // maxBuffered is how many bytes one side of a connection may have sent before the other side reads
-// them.
+// them, unless that side has called SetReadBuffer.
 const maxBuffered = 1 << 20
 
 // delay is how long bytes travel. Without it, programs that send one request after the other would
@@ -45,6 +45,7 @@ type stream struct {
 	held     []packet  // the later ones, which wait for the end of a fault, or for a narrow link
 	onLink   bool      // a piece has not passed the narrow links yet
 	buffered int       // the bytes of both
+	window   int       // the limit on buffered
 	arrived  time.Time // when the packet that was read last arrived
 
 	ended     bool // the writer is closed
@@ -55,7 +56,7 @@ type stream struct {
 }
 
 func newStream(from, to *Process) *stream {
-	s := &stream{network: from.host.network, from: from, to: to}
+	s := &stream{network: from.host.network, from: from, to: to, window: maxBuffered}
 	s.changed.L = &s.network.mu
 	return s
 }
@@ -218,7 +219,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			return n, os.ErrDeadlineExceeded
 		}
 
-		if part := min(len(p)-n, maxBuffered-s.buffered); part > 0 {
+		if part := min(len(p)-n, s.window-s.buffered); part > 0 {
 			s.send(packet{data: slices.Clone(p[n : n+part])})
 			n += part
 		}
@@ -282,6 +283,9 @@ func (c *conn) SetReadDeadline(at time.Time) error {
 func (c *conn) SetWriteDeadline(at time.Time) error {
 	return c.out.change(func() { c.out.writeDeadline = at })
 }
+
+// SetReadBuffer sets how many bytes the other side can send before this side reads them.
+func (c *conn) SetReadBuffer(bytes int) error { return c.in.change(func() { c.in.window = bytes }) }
 
 // Buffered returns the bytes that were written to all connections, and are not read yet. On a real network
 // they would be in the kernels, and not in the heap.

@@ -3,6 +3,7 @@
 package worktest
 
 import (
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -22,19 +23,28 @@ type Steps struct {
 }
 
 // Measure returns the steps that all goroutines take while f runs.
-func Measure(f func()) Steps { return sample(1, f) }
+func Measure(f func()) Steps { return sample(1, func(int) {}, f) }
 
 // Estimate is Measure for millions of steps. It is much faster, because it finds out for only one step in
 // about a thousand where that runs.
-func Estimate(f func()) Steps { return sample(1021, f) }
+func Estimate(f func()) Steps { return EstimateWith(func(int) {}, f) }
 
-func sample(period int64, f func()) Steps {
+// EstimateWith is Estimate with a function that the working goroutine calls after about each thousandth step.
+// Its argument is Steps.All so far. It runs within the product's mutexes, so it must not wait for virtual time.
+func EstimateWith(interrupt func(steps int), f func()) Steps { return sample(1021, interrupt, f) }
+
+func sample(period int64, interrupt func(steps int), f func()) Steps {
 	var loop, all atomic.Int64
 	defer work.Observe(func(steps int) {
 		sum := all.Add(int64(steps))
-		if samples := sum/period - (sum-int64(steps))/period; samples > 0 && isInLoop() {
+		samples := sum/period - (sum-int64(steps))/period
+		if samples == 0 {
+			return
+		}
+		if isInLoop() {
 			loop.Add(samples * period)
 		}
+		interrupt(int(min(sum, math.MaxInt)))
 	})()
 	f()
 	return Steps{Loop: int(loop.Load()), All: int(all.Load())}

@@ -55,6 +55,7 @@ func (f lockFleet) runsScripts() bool {
 type lockFleetOptions struct {
 	kinds, balancers only
 	largeSizes       map[string]int // replaces largeLockFleet for some kinds
+	sizes            []int          // the sizes among which measureLargestFleets chooses; nil: the usual table
 }
 
 func (o *lockFleetOptions) addFlags(flags *flag.FlagSet) {
@@ -67,6 +68,8 @@ func (o *lockFleetOptions) addFlags(flags *flag.FlagSet) {
 	add("balancers", &o.balancers, checkingBalancer, randomBalancer, noBalancer)
 	flags.Func("large", "the `sizes` of the large fleets in "+fleetLocksSection+
 		" on a slow machine, as in Python=500,TypeScript=600", o.setLargeSizes)
+	flags.Func("sizes", "in "+fleetLocksSection+", only find the largest of these `numbers` of programs that loses no lock in "+
+		"-rounds rolling restarts, as in 800,1000,1200", o.setSizes)
 }
 
 // setLargeSizes parses the flag -large.
@@ -147,6 +150,9 @@ func (b *bench) measureFleetLocks(ctx context.Context, t *table) error {
 		if scripts, err = scriptCommands(ctx, b.clients, dir, lockFleetInPython, lockFleetInTypeScript); err != nil {
 			return err
 		}
+	}
+	if b.lockFleets.sizes != nil {
+		return b.measureLargestFleets(ctx, t, scripts)
 	}
 
 	figures := newLockFigures(faults)

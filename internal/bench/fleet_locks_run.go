@@ -45,10 +45,12 @@ func lockFaults() []lockFault {
 		{"hang", "frozen", (*lockRun).freezeNode},
 		{"drop", "dropped", (*lockRun).dropNode},
 		{"kill", "killed", (*lockRun).killNode},
-		{"roll", rollFault, (*lockRun).restartNodes},
+		rollingRestart(),
 		{"pause", pauseFault, (*lockRun).pauseNodes},
 	}
 }
+
+func rollingRestart() lockFault { return lockFault{"roll", rollFault, (*lockRun).restartNodes} }
 
 // lockRun is a fleet with its own cluster and load balancer.
 type lockRun struct {
@@ -91,12 +93,7 @@ func (r *lockRun) holdersSite() int {
 
 // measureSeries starts the balancer and the programs, and causes the faults in turn.
 func (r *lockRun) measureSeries(ctx context.Context) error {
-	defer func() {
-		for _, p := range r.holders.procs {
-			p.SignalGroup(syscall.SIGKILL)
-			<-p.Ended()
-		}
-	}()
+	defer r.killHolders()
 	for _, step := range []func(context.Context) error{r.startFront, r.startHolders, r.measureRest} {
 		if err := step(ctx); err != nil {
 			return err
@@ -178,6 +175,13 @@ func (r *lockRun) startHolders(ctx context.Context) error {
 		r.holders.procs = append(r.holders.procs, p)
 	}
 	return r.awaitLocks(ctx)
+}
+
+func (r *lockRun) killHolders() {
+	for _, p := range r.holders.procs {
+		p.SignalGroup(syscall.SIGKILL)
+		<-p.Ended()
+	}
 }
 
 func (r *lockRun) countEvents(event string) (count int) {

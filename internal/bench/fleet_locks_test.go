@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 
@@ -59,4 +60,26 @@ func TestLargeSizesReplaceTheDefault(t *testing.T) {
 	}
 	assert.Equal(t, nil, o.setLargeSizes("Python=500"))
 	assert.Equal(t, "[165, Go, random 1,000, Go, random 165, Python, random 500, Python, random]", fmt.Sprint(o.planFleets(0)))
+}
+
+func TestLargestSizeHasNoLossInAnyRound(t *testing.T) {
+	var o lockFleetOptions
+	assert.NotEqual(t, nil, o.setSizes("800,many"))
+	assert.Equal(t, nil, o.setSizes("600,800,1200,1000"))
+
+	var tried []int
+	size, err := findLargestSize(o.sizes, 3, func(size int) error {
+		if tried = append(tried, size); size == 1200 || len(tried) == 4 {
+			return errLostLock
+		}
+		return nil
+	})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, 800, size)
+	assert.Equal(t, []int{1200, 1000, 1000, 1000, 800, 800, 800}, tried)
+
+	size, err = findLargestSize(o.sizes, 3, func(int) error { return errLostLock })
+	assert.T(t, size == 0 && err == nil, size, err)
+	_, err = findLargestSize(o.sizes, 3, func(int) error { return io.EOF })
+	assert.Equal(t, io.EOF, err)
 }

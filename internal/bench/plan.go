@@ -164,8 +164,8 @@ func (b *bench) selectedParts(s section) (parts []string, selected bool) {
 // selectSections returns the selected sections. If there is a page, its appendix needs a place for the
 // table of each, and the table has to be complete.
 func (b *bench) selectSections() (sections []selection, err error) {
-	if b.out != "" && len(b.faults)+len(b.lockFleets.kinds)+len(b.lockFleets.balancers) > 0 {
-		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults, -languages and -balancers", b.out)
+	if b.out != "" && len(b.faults)+len(b.lockFleets.kinds)+len(b.lockFleets.balancers)+len(b.lockFleets.sizes) > 0 {
+		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -faults, -languages, -balancers and -sizes", b.out)
 	}
 	if b.out != "" && b.rows != nil {
 		return nil, fmt.Errorf("only a whole table can replace that in %s: omit -rows", b.out)

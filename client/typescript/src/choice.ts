@@ -41,6 +41,7 @@ export class Choice {
   private lookAt = 0;
   private readonly left = new Map<number, number>(); // by node: when the client last told its streams to leave that node
   private staysUntil = -Infinity; // Until this time, the client ignores a crowded node's request to move away.
+  private sentAwayAt = -Infinity; // when a node that is about to stop last told this client to move
   private stay = 0; // for how many milliseconds the client last decided to ignore crowded nodes
 
   /**
@@ -213,6 +214,16 @@ export class Choice {
     if (node !== this.first) return;
     this.beginWith(this.order()[1] ?? node);
     if (now >= this.calmUntil) [this.isDue, this.calmUntil] = [true, now + surveyTime];
+  }
+
+  /** Notes that a node is about to stop, and has sent away a renewal or the shared stream. */
+  noteHandOver(): void {
+    this.sentAwayAt = performance.now();
+  }
+
+  /** Whether a node has just sent this client away. The shared stream then works until its turn, and reopens within a second. */
+  get isInHandOver(): boolean {
+    return performance.now() - this.sentAwayAt < 2 * overdue;
   }
 
   /**

@@ -20,11 +20,12 @@ export class LockGuard implements Subscription {
   ) {}
 
   /**
-   * Whether the stream would report a loss of the lock now. It may not if the client has moved since the stream's last confirmation:
-   * renewals leave a silent node sooner than the stream does.
+   * Whether the stream would report a loss of the lock promptly, so that the session need not read the lock. It may not if the client has
+   * moved since the stream's last confirmation: renewals leave a silent node sooner than the stream does. A handover is the exception,
+   * where a read would only add a handshake to each move.
    */
   get isLive(): boolean {
-    return !this.hasEnded && this.heardWith === this.choice.first;
+    return !this.hasEnded && (this.heardWith === this.choice.first || this.choice.isInHandOver);
   }
 
   /** Gives up the lock, since any change of its file means that it is lost. Returns false, which ends the watch. */

@@ -575,6 +575,7 @@ export class Nodes {
     }
     pool.noteAttempt(true);
     this.noteHeaders(index, r, answer.headers, isOK && r.path.startsWith("/v1/"));
+    if (answer.status === 503 && isRenewal(r) && answer.headers.get("Connection") === "close") this.choice.noteHandOver();
     if (!isOK) {
       const error = withPath(withUser(explainOldNode(await errorIn(answer, exchange, url, r.path), url, r), this.#secret), r);
       exchange.close();

@@ -173,9 +173,12 @@ export class Renewer {
     return this.timeLeft < Infinity;
   }
 
-  /** The random milliseconds by which a busy node's spread delays the next hedge, as for any late call. */
+  /**
+   * The random milliseconds by which a busy node's spread delays the next hedge, as for any late call. A node that hands over its clients
+   * announces an ever smaller spread, just when the handshakes of their moves make renewals late.
+   */
   private get crowdDelay(): number {
-    return (0.5 + this.jitter) * this.crowd.spread;
+    return (0.5 + this.jitter) * Math.max(this.crowd.spread, this.choice.isInHandOver ? this.crowd.renewalSpread : 0);
   }
 
   /**

@@ -88,7 +88,10 @@ export class Resumer {
       const stream = this.stream ?? (await this.open());
       const event = stream && (await this.receive(stream));
       const isSentAway = event?.get("event") === "leave";
-      if (stream && isSentAway) this.client.nodes.choice.noteFailure(stream.node);
+      if (stream && isSentAway) {
+        this.client.nodes.choice.noteHandOver();
+        this.client.nodes.choice.noteFailure(stream.node);
+      }
       const isEnd = isSentAway || (event?.get("event") === "end" && !event.has("watch"));
       if (stream && event && !isEnd) {
         if (event.has("data") || !event.has("watch")) await this.noteProgress(stream, event);

@@ -1,6 +1,6 @@
 // A survey probes the nodes, and finds the nearest working one, or a random one that is at most a margin farther. client/testdata/near.json
 // tests the rule for all languages.
-import { within } from "./time.js";
+import { awaitIO, within } from "./time.js";
 
 /** A measurement of the distance to a node. */
 export interface Probe {
@@ -53,14 +53,20 @@ export async function survey(isReady: IsReady, nodes: number[], margin: number, 
   const begun: number[] = [];
   const ended = new Map<number, Probe>();
   let wake = (): void => undefined;
+  let polledAt = -Infinity; // The event loop has delivered all answers that arrived before this time.
   try {
     for (;;) {
       const now = performance.now();
-      const probes = begun.map((at, index): Probe => ended.get(index) ?? { state: "open", took: now - at });
+      const probes = begun.map((at, index): Probe => ended.get(index) ?? { state: "open", took: Math.max(0, polledAt - at) });
       const { winner, begin = 0, pause = 0 } = nextStep(probes, nodes.length, margin);
       if (winner !== undefined) return { node: nodes[winner] ?? 0, took: probes[winner]?.took ?? Infinity };
       if (begin + pause === 0 || now >= end) return undefined;
-      if (pause > 0) await within(new Promise<void>((resolve) => (wake = resolve)), Math.min(pause, end - now));
+      if (pause > 0) {
+        await within(new Promise<void>((resolve) => (wake = resolve)), Math.min(pause, end - now));
+        polledAt = performance.now();
+        // Timers run before I/O. Without this wait, a busy program would take its own delay for a near node's distance.
+        if (ended.size < begun.length) await awaitIO();
+      }
       for (const node of nodes.slice(begun.length, begun.length + begin)) {
         const answer = isReady(node, over.signal);
         // The clock starts after the call, because a program's first `fetch` loads its code synchronously, which is no distance.

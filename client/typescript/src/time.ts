@@ -24,6 +24,10 @@ export const sleep = (ms: number, ...signals: (AbortSignal | undefined)[]): Prom
 /** Waits, and does not keep a program in Node.js from ending. */
 export const sleepInBackground = (ms: number): Promise<void> => new Promise((resolve) => void (after(ms, resolve) as { unref?(): unknown }).unref?.());
 
+/** Waits until the event loop has delivered the I/O that is ready now. Browsers have no `setImmediate`. */
+export const awaitIO = (): Promise<void> =>
+  new Promise((resolve) => void ((globalThis as { setImmediate?(call: () => void): unknown }).setImmediate ?? setTimeout)(resolve));
+
 /** Waits for a promise, but not longer than so many milliseconds, or than one of the signals allows. Returns whether it was in time. */
 export function within(promise: Promise<unknown>, ms: number, ...signals: (AbortSignal | undefined)[]): Promise<boolean> {
   let end = (): void => undefined;

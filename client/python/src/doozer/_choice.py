@@ -81,6 +81,9 @@ class Choice:
         self._crowded: int | None = None  # the crowded node that the client has left because the node asked it to
         # How many further requests to leave a crowded node the client has recently followed, and until when it ignores new ones.
         self._asked, self._stays_until = 0, -inf
+        # If set, a survey begins with this cheap probe of its first node, whose timeout is the margin.
+        self.accepts_within: Question | None = None
+        self._sent_away_at = -inf  # when a node that is about to stop last told this client to move
         self.vacate: Callable[[int], None] = lambda _: None  # a callback that closes the idle connections to a node
         self.streams: WeakBag[Stream] = WeakBag()  # the open streams of watches, which reconnect when they are stopped
         self.crowd, self.lateness, self.redials = Crowd(), Lateness(), Redials()
@@ -187,6 +190,15 @@ class Choice:
             self.begin_with((self.order() * 2)[1])
             if now >= self._calm_until:
                 self._is_due, self._calm_until = True, now + SURVEY_TIME
+
+    def note_hand_over(self) -> None:
+        """Record that a node is about to stop, and has sent away a renewal or the shared stream."""
+        self._sent_away_at = time.monotonic()
+
+    @property
+    def is_in_hand_over(self) -> bool:
+        """Whether a node has just sent this client away. The shared stream then works until its turn, and reopens within a second."""
+        return time.monotonic() - self._sent_away_at < 2 * LONG_SILENCE
 
     def note_overtaken(self, late: int, winner: int) -> None:
         """Move the requests and streams from the node late to the node winner, which has answered a hedge first.
@@ -302,9 +314,16 @@ class Choice:
             self._crowded, self._stays_until = crowded, time.monotonic() + pause_after_move
             self.vacate(crowded)
 
+    async def _find_near(self, nodes: list[int], timeout: float) -> tuple[int, float] | None:
+        """Survey some nodes for timeout seconds. Return a near one with the seconds of its probe, or None if no node answers."""
+        begun = time.monotonic()
+        if nodes and self.accepts_within and await self.accepts_within(nodes[0], self._margin):
+            return nodes[0], time.monotonic() - begun
+        return await survey(self._runtime, self._probe, nodes, self._margin, timeout)
+
     async def _measure(self, nodes: list[int]) -> int | None:
         """Survey some nodes, record the winner's distance, and return the winner, or None if no node answers."""
-        found = await survey(self._runtime, self._probe, nodes, self._margin, SURVEY_TIME)
+        found = await self._find_near(nodes, SURVEY_TIME)
         if found is None:
             return None
         winner, took = found
@@ -329,7 +348,7 @@ class Choice:
         def limit(extra_time: float = 0) -> float:
             return max(LEAST_SURVEY, min(SURVEY_TIME + extra_time, now + timeout - time.monotonic()))
 
-        while time.monotonic() < now + timeout and (found := await survey(self._runtime, self._probe, nodes, self._margin, limit())):
+        while time.monotonic() < now + timeout and (found := await self._find_near(nodes, limit())):
             winner, took = found
             if self._confirm is None or winner == in_use or await self._confirm(winner, limit(self.crowd.extra_time)):
                 self._quickest[winner] = min(self._quickest[winner], took)

@@ -22,11 +22,12 @@ class LockGuard(Subscription):
 
     @property
     def is_live(self) -> bool:
-        """Whether this watch would report the loss of the lock now.
+        """Whether this watch would report the loss of the lock promptly, so that the session need not read the lock.
 
-        It is False after the client has changed its node: renewals leave a silent node sooner than the stream does.
+        It is False after the client has changed its node: renewals leave a silent node sooner than the stream does. A handover is the
+        exception, where a read would only add a handshake to each move.
         """
-        return not self.has_ended and self._heard_with == self._choice.first
+        return not self.has_ended and (self._heard_with == self._choice.first or self._choice.is_in_hand_over)
 
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
         """Report the lock as lost, because its file has changed, and leave the stream."""

@@ -32,6 +32,7 @@ from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alar
 from ._slips import check_tls
 from ._stamps import MAX_FAILURES, STAMP, Stamps, StampSearch
 from ._stream import NoAnswer, Stream
+from ._survey import accepts_within
 from ._timeouts import CONNECT_TIMEOUT, LATE_TIME, LEAST_LATE, LONG_SILENCE, LONGEST_ATTEMPT, NEAR, QUICK_BEAT, REACH_TIME, REDIAL_PAUSE, SLOW_DIAL, SURVEY_TIME
 from ._tls import trust_intermediate_cas
 from ._values import Value, secret_in, user_of
@@ -89,6 +90,7 @@ class Nodes:
         if self.has_tls:  # handshakes are costly, so only the nearest node gets one
             self._trips = 1  # of a probe
             self.choice = Choice(runtime, len(self._nodes), self._accepts, self._confirm, self._is_healthy, NEAR)
+            self.choice.accepts_within = lambda index, margin: accepts_within(runtime, self._nodes[index].host, self._nodes[index].port, margin)
         else:
             self._trips = 2  # TCP, and the request
             self.choice = Choice(runtime, len(self._nodes), self._is_ready, None, self._is_healthy, 2 * NEAR)
@@ -749,6 +751,8 @@ class Nodes:
             self.crowd.note_spread(told.get("doozer-spread", ""), request.is_renewal)
         if "doozer-crowded" in told:
             self.choice.note_crowded(index)
+        if status == 503 and request.is_renewal and told.get("connection") == "close":
+            self.choice.note_hand_over()
 
 
 def _end_if_abandoned(attempts: Attempts, alarm: Alarm, silence: float) -> float:

@@ -281,8 +281,12 @@ class Renewer:
 
     @property
     def _crowd_delay(self) -> float:
-        """The seconds by which a crowd delays the next hedge: 0.5 to 1.5 times the spread, as for any late call."""
-        return (0.5 + self._jitter) * self._nodes.crowd.spread
+        """The seconds by which a crowd delays the next hedge: 0.5 to 1.5 times the spread, as for any late call.
+
+        A node that hands over its clients announces an ever smaller spread, just when the handshakes of their moves make renewals late.
+        """
+        crowd = self._nodes.crowd
+        return (0.5 + self._jitter) * max(crowd.spread, crowd.renewal_spread if self._choice.is_in_hand_over else 0)
 
     def _pause_before_redial(self, at: float, deadline: float, delay: float) -> float:
         """Return the pause between the latest renewal and an early hedge at a single address.

@@ -352,9 +352,11 @@ class BaseSession:
                 self._end()
             raise
         with self._turn:
-            if self.state != "ended":  # this look gives up the locks if the answer is late
+            if (state := self.state) != "ended":  # this look gives up the locks if the answer is late
+                lease = self._lease
                 self._note_answer(begun, assumed, answer.json())
-                self._turn.notify_all()
+                if state != "alive" or self._lease != lease:  # an ordinary renewal wakes no thread of the program
+                    self._turn.notify_all()
 
     def _note_answer(self, begun: float, assumed: float, told: dict[str, Any]) -> None:
         """Count the answer to a renewal that has assumed a lease. Answers can come in any order."""

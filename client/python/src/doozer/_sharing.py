@@ -328,6 +328,7 @@ class SharedStream(Resumer):
         if "watch" in event:
             self._pass_on(self._listed[int(event["watch"])], event)
         elif event.get("event") == "leave":
+            self._nodes.choice.note_hand_over()
             self._nodes.leave(stream.node)
             self._leave_node("the node is about to stop")
         else:

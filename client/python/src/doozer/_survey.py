@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
+import errno
+import socket
 import time
 from collections.abc import Sequence
 from functools import partial
 from math import inf
 from typing import Callable, Literal, NamedTuple
 
+from ._lookup import Lookup
 from ._runtime import Job, Runtime, Work
 
 
@@ -86,6 +90,28 @@ async def survey(runtime: Runtime, is_ready: Callable[[int], Work[bool]], nodes:
             job.cancel()
         for job in jobs:
             await job.stop()
+
+
+async def accepts_within(runtime: Runtime, host: str, port: int, margin: float) -> bool:
+    """Return whether a machine accepts a TCP connection within margin seconds, so that no other node can beat it in a survey.
+
+    This asks the system for the state of the socket, and needs no job. In a process that lacks CPU time, the job of a probe reports late,
+    so a near node would lose the survey by chance, and the client would pay for handshakes at another one.
+    """
+    lookup = Lookup.of(host, port)
+    if not lookup.done.is_set() or (turn := next(lookup.turns(margin), None)) is None:
+        return False
+    family, address = turn[0]
+    with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_STREAM) as probe:
+        probe.setblocking(False)
+        state, end = probe.connect_ex(address), time.monotonic() + margin
+        while state in (errno.EINPROGRESS, errno.EALREADY, errno.EWOULDBLOCK):
+            is_over = time.monotonic() >= end  # Read the clock first, so that a stall after the look does not count as distance.
+            if (state := probe.connect_ex(address)) in (0, errno.EISCONN) or is_over:
+                break
+            await runtime.sleep(margin / 12)
+        return state in (0, errno.EISCONN)
+    return False
 
 
 def try_to_spawn(runtime: Runtime, work: Work[object], name: str) -> Job | None:

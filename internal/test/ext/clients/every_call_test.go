@@ -39,7 +39,7 @@ func inEachHTTPClient(t *testing.T, program string, test func(t *testing.T, comm
 		})
 	}
 	t.Run("typescript", func(t *testing.T) {
-		dir := webtest.BundleTypeScript(t, "tests/"+program+".mjs", "tests/fake_node.mjs")
+		dir := webtest.BundleTypeScript(t, "tests/"+program+".mjs", "tests/fake_node.mjs", "tests/stalls.mjs")
 		test(t, []string{"node", dir + "/" + program + ".mjs"})
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -22,13 +23,19 @@ import (
 // work.
 const maxScan = 50_000
 
+// maxBatchOfLog is how many changes of one revision are converted together. A move has fewer, also with its links.
+const maxBatchOfLog = 4 * store.MaxSteps
+
 // changed is a part of the log, as JSON.
-type changed struct {
-	Rev     int64  `json:"rev"`            // the revision that this node had applied
-	Changes []file `json:"changes"`        // newest first
-	Next    int64  `json:"next,omitempty"` // changes below this revision were not examined; 0 if none is left
-	Skip    int    `json:"skip,omitempty"` // how many changes of revision Next-1 the client has received
-	Floor   int64  `json:"floor"`          // the lowest revision whose changes are kept
+type changed = logPart[[]file]
+
+// logPart is a part of the log whose changes are in a list of the type L.
+type logPart[L any] struct {
+	Rev     int64 `json:"rev"`            // the revision that this node had applied
+	Changes L     `json:"changes"`        // newest first
+	Next    int64 `json:"next,omitempty"` // changes below this revision were not examined; 0 if none is left
+	Skip    int   `json:"skip,omitempty"` // how many changes of revision Next-1 the client has received
+	Floor   int64 `json:"floor"`          // the lowest revision whose changes are kept
 
 	// Older is set in the last part of the log, and says where changes before Floor may be found: in the
 	// "journal", or at other "nodes". It is empty if the cluster had no earlier changes.
@@ -60,50 +67,106 @@ func (rq *request) serveChanges() error {
 		if err := rq.syncUnless(local); err != nil {
 			return err
 		}
+		if err := rq.awaitTurn(past.ReadBytes + search.candidates()*changeBytes); err != nil {
+			return err
+		}
 		step := past.LogStep{Changes: search.candidates(), Splits: splits, Time: past.LogPause, Keeps: keeps}
 		return rq.serveJournal(wanted, before, step, search)
 	}
-	present := glob
-	v, err := rq.viewOfGlob(q, &present)
-	if err != nil {
-		return err
-	}
 
-	glob = glob.AndBelow() // the path may have been a directory earlier
 	part := store.LogSearch{
-		Glob: glob, But: except, Before: cmp.Or(before, v.Applied()+1), Skip: skip,
+		Glob: glob.AndBelow(), But: except, Before: before, Skip: skip, // the path may have been a directory earlier
 		Limit: search.candidates(), Look: maxScan, Splits: splits,
 	}
-	now, trim := rq.cfg.Store.View(), api.TrimLog
+	trim := api.TrimLog
 	if ofClients {
 		part.Keeps, trim = ctl.IsClientsFile, trimClientsLog
 	}
-	log := trim(now, glob, except, v.SearchLog(part))
+	v, log, err := rq.searchHistory(q, glob, part, max(limit*changeBytes+part.Limit*eventBytes, workBytes))
+	if err != nil {
+		return err
+	}
+	now := rq.cfg.Store.View()
+	log = trim(now, part.Glob, except, log)
 	if log.Skip > 0 && log.Next <= log.First { // the rest of the revision is trimmed too
 		log.Next, log.Skip = 0, 0
 	}
 	log.Events, log.Next = selectByText(search, log.Events, log.Next, func(ev store.Event) store.Event { return ev }, v.ReasonOf)
 
-	answer := changed{Rev: v.Applied(), Next: log.Next, Skip: log.Skip, Floor: log.First}
-	answer.Changes = make([]file, len(log.Events))
-	for i, ev := range log.Events {
-		if i > 0 && i%maxChanges == 0 && rq.hasLeft() {
-			return errSearchEnded
-		}
-		answer.Changes[i] = newChange(ev)
-		answer.Changes[i].addTime(now)
-		answer.Changes[i].addCommand(ev)
-		answer.Changes[i].OfSession = isChangeOfSession(now, ev)
-	}
-	addReasons(answer.Changes, func(i int) string { return v.ReasonOf(log.Events[i]) })
-	addMoves(answer.Changes, log.Events)
+	answer := logPart[lazyList[file]]{Rev: v.Applied(), Next: log.Next, Skip: log.Skip, Floor: log.First}
+	hasLeft := false
+	answer.Changes = describeChanges(v, now, log.Events, func() bool { hasLeft = rq.hasLeft(); return hasLeft })
 	if log.Next == 0 && hasChangesBefore(now, log.First) {
 		answer.Older = "nodes"
 		if rq.cfg.Past.HasJournal() {
 			answer.Older = "journal"
 		}
 	}
-	return rq.send(answer)
+	encoded := encodePieces(answer)
+	if hasLeft {
+		return errSearchEnded
+	}
+	return rq.send(encoded)
+}
+
+// searchHistory waits for a turn, and returns a part of the history with the view that it comes from. s.Before is 0
+// for the newest changes. bytes is the memory for s.Limit changes. If the part has to include the rest of a large
+// revision, searchHistory starts again with a turn for that memory too.
+func (rq *request) searchHistory(q *query, g store.Glob, s store.LogSearch, bytes int) (visible.View, store.Log, error) {
+	for rest := 0; ; {
+		present, cut := g, s
+		v, err := rq.viewOfGlob(q, &present, func(visible.View) int { return bytes + rest*eventBytes })
+		if err != nil {
+			return v, store.Log{}, err
+		}
+		cut.Before, cut.Splits = cmp.Or(s.Before, v.Applied()+1), true
+		log := v.SearchLog(cut)
+		if s.Splits || log.Skip == 0 {
+			return v, log, nil
+		}
+
+		size := 0
+		for range rq.cfg.Store.View().ChangesAt(log.Next - 1) {
+			size++
+		}
+		if size <= max(rest, s.Limit) {
+			cut.Before, cut.Skip, cut.Limit, cut.Splits = log.Next, log.Skip, 1, false
+			older := v.SearchLog(cut)
+			older.Events = slices.Concat(log.Events, older.Events)
+			return v, older, nil
+		}
+		rest = size
+	}
+}
+
+// describeChanges returns the changes of an answer, in batches. A batch has one revision, or a part of one that is
+// too large for a move. The list ends early once ended returns true.
+func describeChanges(v visible.View, now store.View, events []store.Event, ended func() bool) lazyList[file] {
+	return func(yield func(*file) bool) {
+		var batch []file
+		for rest, sinceCheck := events, 0; len(rest) > 0; rest = rest[len(batch):] {
+			if sinceCheck += len(batch); sinceCheck >= maxChanges {
+				if sinceCheck = 0; ended() {
+					return
+				}
+			}
+			for batch = batch[:0]; len(batch) < min(len(rest), maxBatchOfLog) && rest[len(batch)].Seqn == rest[0].Seqn; {
+				ev := rest[len(batch)]
+				f := newChange(ev)
+				f.addTime(now)
+				f.addCommand(ev)
+				f.OfSession = isChangeOfSession(now, ev)
+				batch = append(batch, f)
+			}
+			addReasons(batch, func(i int) string { return v.ReasonOf(rest[i]) })
+			addMoves(batch, rest)
+			for i := range batch {
+				if !yield(&batch[i]) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func hasChangesBefore(now store.View, first int64) bool {
@@ -129,10 +192,6 @@ func (rq *request) serveJournal(q past.LogQuery, before int64, step past.LogStep
 	}
 	if err == nil && rq.who.User() != user {
 		err = otherError(http.StatusConflict, "your permissions have changed meanwhile: try again")
-	}
-	if err == nil {
-		// Take the permit only after the journal was read, so that a slow disk delays no other list.
-		err = rq.acquireList()
 	}
 	if err != nil {
 		return err

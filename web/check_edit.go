@@ -14,12 +14,12 @@ const maxYAMLEntries = store.MaxValue / 8
 // yamlEntryBytes bounds the memory that the YAML parser needs for an entry. The most that was measured is 1.7 KiB.
 const yamlEntryBytes = 2 << 10
 
-// roomForYAML returns the most entries of YAML that the node can check now. The check uses the free part of the
-// clients' memory, since a small node cannot spare what the largest value takes.
-func (s *Server) roomForYAML() int {
-	free := max(int64(s.limits.Most().Memory)-s.limits.Ledger.Used(), 0)
-	return int(min(maxYAMLEntries, free/yamlEntryBytes))
-}
+// checkCopies is the memory of a check for each byte of the two texts, in addition to that of YAML's entries.
+const checkCopies = 4
+
+// roomForYAML returns the most entries of YAML that the node checks. They have to fit into the memory for clients,
+// since a small node cannot spare what the largest value takes.
+func (s *Server) roomForYAML() int { return min(maxYAMLEntries, s.limits.Most().Memory/yamlEntryBytes) }
 
 // serveCheckEdit answers whether an editor should ask before it replaces a file's value by the
 // body. It writes nothing.
@@ -36,21 +36,18 @@ func (rq *request) serveCheckEdit() error {
 		return err
 	}
 
-	// All users share one permit, since a check can be costly: see roomForYAML.
-	release := rq.checks.take(rq.ctx, "")
-	if release == nil {
-		return errSearchEnded
-	}
-	defer release()
 	v := rq.visible(rq.cfg.Store.View())
 	old, _ := v.Get(path)
+	link, _ := v.Get(ctl.Links + path)
 	found := editcheck.Warning{Text: "the new text was not checked: the file has too many YAML entries for this node, " +
 		"but doozer put checks them"}
-	if max(editcheck.YAMLEntries(path, old), editcheck.YAMLEntries(path, edited)) <= rq.roomForYAML() {
+	if entries := max(editcheck.YAMLEntries(path, old), editcheck.YAMLEntries(path, edited)); entries <= rq.roomForYAML() {
+		if err := rq.awaitTurn(entries*yamlEntryBytes + checkCopies*(len(old)+len(edited))); err != nil {
+			return err
+		}
 		found = editcheck.Check(path, old, edited)
 	}
 
-	link, _ := v.Get(ctl.Links + path)
 	if expiry := editcheck.Expiry(path, link); expiry != "" {
 		if found.Text != "" {
 			found.Text += ". Also, "

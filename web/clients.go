@@ -20,6 +20,12 @@ import (
 // maxClientRows limits the answer of /v1/clients.
 const maxClientRows = 1000
 
+// The peak memory for that list is that of the nodes' reports, and a row for each client of this node.
+const (
+	clientListBytes = 2 << 20
+	clientRowBytes  = 300
+)
+
 var errOnlyAdmins = permissionError(http.StatusForbidden, "only administrators see the clients")
 
 // serveClients answers with the busiest clients of all nodes.
@@ -33,6 +39,9 @@ func (rq *request) serveClients() error {
 		return q.err
 	}
 
+	if err := rq.awaitTurn(clientListBytes + clientRowBytes*rq.limits.Usage().Clients); err != nil {
+		return err
+	}
 	list := rq.cfg.Node.Clients(rq.ctx)
 	rows := load.Group(list.Clients, by)
 	load.Sort(rows, order)

@@ -67,6 +67,9 @@ type conn struct {
 	// memory.
 	source    atomic.Pointer[byte]
 	partBegan atomic.Int64 // when the write of the answer's current chunk began, in nanoseconds since connSet.began
+
+	acked   atomic.Uint64 // the bytes that the client had acknowledged at the latest check
+	ackedAt atomic.Int64  // when a check last saw acked grow, in nanoseconds since connSet.began
 }
 
 // holder returns the record of the connection's memory, or nil if c is nil.
@@ -85,12 +88,13 @@ func (c *conn) Evict() {
 
 // cut closes the connection without TLS's close_notify alert, whose write could block on the client. The
 // goroutine that serves the connection then gets an error.
-func (c *conn) cut() {
+func (c *conn) cut() { c.withoutTLS().Close() }
+
+func (c *conn) withoutTLS() net.Conn {
 	if secured, ok := c.nc.(*tls.Conn); ok {
-		secured.NetConn().Close()
-	} else {
-		c.nc.Close()
+		return secured.NetConn()
 	}
+	return c.nc
 }
 
 // connKey is the key of the *conn in the context of a request.

@@ -157,7 +157,7 @@ func TestWatchOfPageHasPlaceOfPage(t *testing.T) {
 	watch(t, url, "?page=1")
 }
 
-// When unread answers fill the memory, slow readers are disconnected: the largest answer first, and
+// When unread answers fill the memory, stalled readers are disconnected: the largest answer first, and
 // only as many as necessary. A change that several are reading counts once.
 func TestSlowReadersMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestSlowReadersMakeRoom(t *testing.T) {
 			ask(200)
 		}
 
-		for range 6 {
+		for range 2*api.StallTime/memoryCheck + 3 {
 			time.Sleep(memoryCheck / 2)
 			_, err := io.ReadFull(reading, make([]byte, chunk))
 			assert.Equal(t, nil, err)

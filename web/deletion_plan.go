@@ -2,6 +2,7 @@ package web
 
 import (
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
 )
@@ -26,18 +27,12 @@ func (rq *request) serveDeletionPlan() error {
 	if q.err != nil {
 		return q.err
 	}
-	// The work grows with the directory, and a permit for a list ends after a second.
-	release := rq.undoPlans.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return errSearchEnded
-	}
-	defer release()
 
 	status, err := rq.statusInTime()
 	if err != nil {
 		return err
 	}
-	v, err := rq.viewOfGlob(q, &files)
+	v, err := rq.viewOfGlob(q, &files, func(v visible.View) int { return rq.weighGlobs(v, ofCount, files.String()) })
 	if err != nil {
 		return err
 	}

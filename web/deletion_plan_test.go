@@ -1,11 +1,9 @@
 package web
 
 import (
-	"context"
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -47,21 +45,4 @@ func TestDeletionPlan(t *testing.T) {
 		assert.Equal(t, c.status, got.status, c.path, got.body)
 		assert.T(t, strings.Contains(got.body, c.says), c.path, got.body)
 	}
-}
-
-// A user gets one plan at a time, however long it takes.
-func TestDeletionPlanWaitsForOtherPlans(t *testing.T) {
-	w := newWriter(t, store.Config{})
-	w.set("/d/a", "")
-	n := newGuardedNode(t, w.Store)
-	n.setRules("write /d/**")
-	defer n.web.undoPlans.take(t.Context(), "deploy")()
-
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	r, got := httptest.NewRequestWithContext(ctx, "GET", "http://localhost/v1/deletion-plan?path=/d", nil), httptest.NewRecorder()
-	r.SetBasicAuth("deploy", userPassword)
-	n.web.ServeHTTP(got, r)
-	assert.T(t, ctx.Err() != nil && !strings.Contains(got.Body.String(), "count"), got.Body)
-	assert.Equal(t, http.StatusOK, n.ask("rw", "GET", "/v1/deletion-plan?path=/d", "").status)
 }

@@ -24,8 +24,9 @@
 // For /v1: query.go (parameters), view.go (the state of the store that they select), read.go,
 // changes.go, write.go, txn.go and watch.go. watches.go and shared_stream.go send many watches together.
 // A watch is cheap because of detached_stream.go, encoded_changes.go and disk_waits.go. For the limits:
-// conn_limit.go, admission.go, list_semaphore.go and slow_readers.go. The page also uses search.go,
-// export.go, check_edit.go, undo_plan.go, transfer_plan.go and deletion_plan.go.
+// conn_limit.go, admission.go and slow_readers.go, and for expensive reads turns.go, footprint.go and
+// large_answer.go. The page also uses search.go, export.go, check_edit.go, undo_plan.go, transfer_plan.go
+// and deletion_plan.go.
 //
 // # The stream
 //
@@ -52,7 +53,8 @@
 // current state. After a batch the stream pauses, for 50 ms, or up to 500 ms if the batch was large. So
 // a storm of writes costs a browser at most about 20,000 lines a second, or about 35,000 with full
 // batches (maxBatch). A stream has no queue. It is a cursor into the store's history, one batch, and
-// one buffer. If it falls behind the history, it starts again with a reset.
+// one buffer. If it falls behind the history, it starts again with a reset. The whole tree comes in parts
+// of 1 MiB, each of which takes a turn among the user's expensive reads.
 //
 // # The cluster
 //

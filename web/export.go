@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/journal"
 	"github.com/ha/doozer/store"
@@ -25,14 +27,11 @@ type exportedFile struct {
 // serveExport serves the files below a directory at one revision, as doozer import reads them.
 func (rq *request) serveExport() error {
 	dir, q := rq.parsePath("at", "local")
-	release := rq.exports.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return errSearchEnded
+	view := func() (visible.View, error) { return rq.viewOfPath(q, dir) }
+	v, err := view()
+	if err == nil { // An export always takes a turn, because its reads can need the journal.
+		v, err = rq.turnWithView(v, max(rq.weighTree(v, ofExport, dir), workBytes), view)
 	}
-	defer release()
-	rq.allowWait(treeTimeout)
-
-	v, err := rq.viewOfPath(q, dir)
 	if err != nil {
 		return err
 	}
@@ -53,19 +52,24 @@ func (rq *request) serveExport() error {
 	if err := writeExport(&length, dir, sorted); err != nil {
 		return err
 	}
-	rq.w.Header().Set("Content-Length", strconv.FormatInt(int64(length), 10))
+	// The values are those of the view, which the request still keeps. A line is in memory with its value's copy.
+	rq.turn.built(len(sorted)*int(unsafe.Sizeof(fileAtPath{})) + 3*length.longest)
+	rq.w.Header().Set("Content-Length", strconv.FormatInt(length.total, 10))
 	rq.w.Header().Set("Content-Type", "application/octet-stream") // so that a browser neither shows nor runs it
 	// After an error, Content-Length shows the client that bytes are missing.
-	_ = writeExport(rq.w, dir, sorted)
+	_ = writeExport(&pacedWriter{ResponseWriter: rq.w}, dir, sorted)
 	return nil
 }
 
 // byteCounter counts the bytes that are written to it.
-type byteCounter int64
+type byteCounter struct {
+	total   int64
+	longest int // the bytes of the longest write
+}
 
 // Write implements io.Writer.
 func (n *byteCounter) Write(p []byte) (int, error) {
-	*n += byteCounter(len(p))
+	n.total, n.longest = n.total+int64(len(p)), max(n.longest, len(p))
 	return len(p), nil
 }
 

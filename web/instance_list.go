@@ -3,12 +3,14 @@ package web
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
@@ -51,19 +53,17 @@ func (rq *request) listInstances() error {
 		return err
 	}
 
-	// A revision that this node does not have, or that a recovery has dropped, differs from any list.
-	var known [sha256.Size]byte
-	if earlier, err := rq.cfg.Store.At(newer); wait > 0 && newer > 0 && err == nil &&
-		api.CheckSeen(rq.cfg.Store.View(), newer) == nil {
-		known = sumOfFiles(rq.visible(earlier), glob)
-	} else {
-		wait = 0
+	if wait > 0 {
+		if err := rq.awaitOtherInstances(glob, newer, wait); err != nil {
+			return err
+		}
 	}
-	v, err := rq.awaitVisible(dir, glob.String(), wait, func(v visible.View) bool {
-		return wait == 0 || sumOfFiles(v, glob) != known
-	})
+	view := func() (visible.View, error) {
+		return rq.awaitVisible(dir, glob.String(), 0, func(visible.View) bool { return true })
+	}
+	v, err := view()
 	if err == nil {
-		err = rq.acquireList()
+		v, err = rq.turnWithView(v, rq.weighGlobs(v, ofInstances, glob.String()), view)
 	}
 	if err != nil {
 		return err
@@ -73,6 +73,53 @@ func (rq *request) listInstances() error {
 	}
 	v = rq.endingWithClient(v)
 	return rq.sendFound(v, newCallersList(v, dir, glob, tag))
+}
+
+// awaitOtherInstances waits until the files that match glob differ from those at the revision newer, or until wait
+// is over. A revision that this node does not have, or that a recovery has dropped, differs from any list.
+func (rq *request) awaitOtherInstances(glob store.Glob, newer int64, wait time.Duration) error {
+	if newer == 0 || api.CheckSeen(rq.cfg.Store.View(), newer) != nil {
+		return nil
+	}
+	until := time.Now().Add(wait)
+	known, _, err := rq.sumInTurn(glob, func() (store.View, error) { return rq.cfg.Store.At(newer) })
+	if errors.Is(err, store.ErrTooLate) || errors.Is(err, store.ErrFuture) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for {
+		sum, rev, err := rq.sumInTurn(glob, func() (store.View, error) { return rq.cfg.Store.View(), nil })
+		if err != nil || sum != known {
+			return err
+		}
+		if err := rq.reserveWait(); err != nil {
+			return err
+		}
+		if rq.allowWait(wait); !rq.awaitChange(rev, until, glob.String()) {
+			return nil
+		}
+	}
+}
+
+// sumInTurn returns sumOfFiles for a state, and the revision of that state. It holds a turn only meanwhile.
+func (rq *request) sumInTurn(
+	glob store.Glob, state func() (store.View, error),
+) (sum [sha256.Size]byte, rev int64, err error) {
+	view := func() (visible.View, error) {
+		all, err := state()
+		return rq.visible(all), err
+	}
+	v, err := view()
+	if err == nil {
+		v, err = rq.turnWithView(v, rq.weighGlobs(v, ofCount, glob.String()), view)
+	}
+	defer rq.turn.end()
+	if err != nil {
+		return sum, 0, err
+	}
+	return sumOfFiles(v, glob), v.Applied(), nil
 }
 
 // sumOfFiles returns a checksum of the paths and values of the files that match a glob.

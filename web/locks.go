@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"net/http"
 	"slices"
 	"strings"
@@ -392,26 +393,21 @@ func placeOf(v store.View, lock, file string) (own ctl.Place, blockers []ctl.Pla
 	return own, lockqueue.Blockers(v, lock, own)
 }
 
-// queueOf returns the places in the queue of a lock, the holder's first.
-func queueOf(v visible.View, lock string) (queue []place) {
-	names, err := v.Entries(lock, 0)
-	if err != nil {
-		return nil // there is no such directory
-	}
-
-	for name := range names {
-		file := lock + "/" + name
-		value, rev := v.Get(file)
-		if rev <= 0 {
-			continue // Skip subdirectories.
+// placesOf yields the places in the queue of a lock, in the order of their names.
+func placesOf(v visible.View, lock string) iter.Seq[place] {
+	return func(yield func(place) bool) {
+		names, err := v.Entries(lock, 0)
+		if err != nil {
+			return // there is no such directory
 		}
-		queue = append(queue, place{Session: sessionOfFile(v, file), Token: rev, value: value, file: file})
+		for name := range names {
+			file := lock + "/" + name
+			value, rev := v.Get(file)
+			if rev > 0 && !yield(place{Session: sessionOfFile(v, file), Token: rev, value: value, file: file}) {
+				return
+			}
+		}
 	}
-	if v.GaveUp() {
-		return nil
-	}
-	slices.SortFunc(queue, func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
-	return queue
 }
 
 // sessionOfFile returns the name of the session that a file belongs to, or "".
@@ -446,10 +442,16 @@ type lockQueue struct {
 
 // getLock sends the holders of a lock, and the queue.
 func (rq *request) getLock() error {
-	path, queue, err := rq.readQueue(func(_ visible.View, first *store.File) int64 { return first.Rev })
+	path, q := rq.parseLock("token", "wait", "local")
+	v, err := rq.viewOfQueue(q, path, func(_ visible.View, first *store.File) int64 { return first.Rev })
+	if err == nil {
+		v, err = rq.turnWithView(v, rq.weighGlobs(v, ofQueue, path+"/*"), func() (visible.View, error) { return rq.viewOfPath(q, path) })
+	}
 	if err != nil {
 		return err
 	}
+	v = rq.endingWithClient(v)
+	queue := slices.SortedFunc(placesOf(v, path), func(a, b place) int { return cmp.Compare(a.Token, b.Token) })
 	lock := lockQueue{Path: path, Waiting: []place{}}
 	if queue = showPlaces(queue); len(queue) > 0 {
 		places := make([]ctl.Place, len(queue))
@@ -462,7 +464,7 @@ func (rq *request) getLock() error {
 			lock.Limit, lock.Holders = limit, queue[:n]
 		}
 	}
-	return rq.send(lock)
+	return rq.sendFound(v, lock)
 }
 
 // election is an election with its leader, if there is one.
@@ -473,9 +475,11 @@ type election struct {
 }
 
 // getElection sends the leader of an election. A file without a session is not a candidate, and there is
-// no leader while such a file is first in the queue.
+// no leader while such a file is first in the queue. The libraries check their locks with this route, so
+// only a large value of the leader needs a turn, and a long queue does not.
 func (rq *request) getElection() error {
-	path, queue, err := rq.readQueue(func(v visible.View, first *store.File) int64 {
+	path, q := rq.parseLock("token", "wait", "local")
+	v, err := rq.viewOfQueue(q, path, func(v visible.View, first *store.File) int64 {
 		if sessionOfFile(v, first.Path) == "" {
 			return 0
 		}
@@ -484,14 +488,24 @@ func (rq *request) getElection() error {
 	if err != nil {
 		return err
 	}
-	e := election{Path: path}
-	for _, p := range queue {
+	v = rq.endingWithClient(v)
+	e, first := election{Path: path}, place{}
+	for p := range placesOf(v, path) {
 		if p.Session != "" {
 			e.Candidates++
 		}
+		if first.Token == 0 || p.Token < first.Token {
+			first = p
+		}
 	}
-	if len(queue) > 0 && queue[0].Session != "" {
-		e.Leader = &showPlaces(queue[:1])[0]
+	if v.GaveUp() {
+		return errSearchEnded
+	}
+	if first.Session != "" {
+		if err := rq.awaitTurn(ofQueue.bytesFor(1, int64(len(first.value)))); err != nil {
+			return err
+		}
+		e.Leader = &showPlaces([]place{first})[0]
 	}
 	return rq.send(e)
 }
@@ -499,21 +513,15 @@ func (rq *request) getElection() error {
 // holderToken returns the token of a queue's holder, or 0 for none. first is the queue's first file in v.
 type holderToken func(v visible.View, first *store.File) int64
 
-// readQueue reads the queue of a lock. With the parameters wait and token, it waits until the
+// viewOfQueue returns the state for a read of a lock's queue. With the parameters wait and token, it waits until the
 // holder has another token; 0 stands for no holder.
-func (rq *request) readQueue(tokenOf holderToken) (path string, queue []place, err error) {
-	path, q := rq.parseLock("token", "wait", "local")
+func (rq *request) viewOfQueue(q *query, lock string, tokenOf holderToken) (visible.View, error) {
 	known, wait := q.number("token"), q.wait()
-	v, err := rq.viewOfPath(q, path)
+	v, err := rq.viewOfPath(q, lock)
 	if err == nil && wait > 0 {
-		v, err = rq.awaitHolder(path, tokenOf, known, wait)
+		return rq.awaitHolder(lock, tokenOf, known, wait)
 	}
-	if err != nil {
-		return "", nil, err
-	}
-	v = rq.endingWithClient(v)
-	queue = queueOf(v, path)
-	return path, queue, searchError(v, nil)
+	return v, err
 }
 
 // awaitHolder waits until the token of the lock's holder differs from known, or until wait is over, and

@@ -136,22 +136,56 @@ func (st *stream) sendTree(ctx context.Context) (rev int64, err error) {
 	}
 
 	st.memory.Keep(st, st.store.KeptByView(all))
-	st.out.addEvent("reset", "", 0)
-	v, sent := visible.New(ctx, all, st.user), 0
-	v.Search(store.Search{Glob: allFiles}, func(one *store.File) bool {
-		listed := newStreamFile(one)
-		listed.addTime(all)
-		st.out.addFile(listed)
-		if err = st.out.err; err == nil && !time.Now().Before(end) {
-			err = errSlow
-		}
-		sent++
-		return err == nil
-	})
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err := st.out.sendEvent("reset", "", 0); err != nil {
 		return 0, err
 	}
-	return v.Applied(), st.endFiles(ctx, v.Applied(), sent)
+	v, sent := visible.New(ctx, all, st.user), 0
+	for after := ""; ; {
+		var files int
+		if files, after, err = st.sendTreePart(ctx, v, all, after, end); err != nil {
+			return 0, err
+		}
+		if sent += files; after == "" {
+			return v.Applied(), st.endFiles(ctx, v.Applied(), sent)
+		}
+	}
+}
+
+// sendTreePart waits for a turn, encodes about maxAnswer bytes of the files of v that follow the path after, and
+// sends them by the deadline. It returns their number, and the path of the last one if more files can follow. all is
+// the same state as v.
+func (st *stream) sendTreePart(
+	ctx context.Context, v visible.View, all store.View, after string, deadline time.Time,
+) (files int, last string, err error) {
+	inTime, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	turn, err := st.memory.AwaitTurn(inTime, maxAnswer+4*chunk)
+	if err != nil {
+		return 0, "", err
+	}
+	defer turn.End()
+
+	var part pieces
+	out := frames{pool: st.out.pool, write: func(p []byte) error { _, err := part.Write(p); return err }}
+	v.Search(store.Search{Glob: allFiles, After: after}, func(one *store.File) bool {
+		listed := newStreamFile(one)
+		listed.addTime(all)
+		out.addFile(listed)
+		if files++; part.length >= maxAnswer {
+			last = one.Path
+		}
+		return last == ""
+	})
+	if err := cmp.Or(out.flush(), ctx.Err()); err != nil {
+		return 0, "", err
+	}
+	turn.Built(part.size())
+	return files, last, part.drain(func(piece []byte) error {
+		if !time.Now().Before(deadline) {
+			return errSlow
+		}
+		return st.out.write(piece)
+	})
 }
 
 // endFiles tells the page that the files so far make up the tree at a revision. Then it pauses, for a

@@ -31,6 +31,13 @@ func (rq *request) getFile() error {
 	}
 
 	value, rev := v.Get(path)
+	if rev == store.Dir {
+		v, err = rq.turnWithView(v, weighDir(v, path, after, limit), func() (visible.View, error) { return rq.viewOfPath(q, path) })
+		if err != nil {
+			return err
+		}
+		value, rev = v.Get(path)
+	}
 	switch rev {
 	case store.Missing:
 		return searchError(v, store.ErrNoEnt)
@@ -81,9 +88,6 @@ type entry struct {
 
 // getDir sends the entries of a directory whose names follow the name in the argument "after".
 func (rq *request) getDir(v visible.View, path, after string, limit int) error {
-	if err := rq.acquireList(); err != nil {
-		return err
-	}
 	names, err := v.EntriesAfter(path, after)
 	if err != nil {
 		return searchError(v, err)
@@ -125,7 +129,11 @@ func (rq *request) serveWalk() error {
 	q := rq.parseQuery("glob", "at", "rev", "local", "after", "limit", "values", "instances")
 	search := store.Search{Glob: q.glob(), After: q.values.Get("after")}
 	limit, whole, parsed := q.limit(maxWalk), q.flag("values"), q.flag("instances")
-	v, err := rq.viewOfGlob(q, &search.Glob)
+	each := ofPreviews
+	if whole || parsed {
+		each = ofValues
+	}
+	v, err := rq.viewOfGlob(q, &search.Glob, func(v visible.View) int { return rq.weigh(v, each, search, limit) })
 	if err != nil {
 		return err
 	}
@@ -172,6 +180,9 @@ func collectFiles[F any](v visible.View, s store.Search, limit int, convert func
 func (rq *request) serveLastChange() error {
 	q := rq.parseQuery("path")
 	if err := cmp.Or(q.err, rq.syncUnless(false)); err != nil {
+		return err
+	}
+	if err := rq.awaitPastTurn(); err != nil {
 		return err
 	}
 

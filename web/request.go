@@ -22,6 +22,9 @@ type request struct {
 	who *rights.Login   // the sender: see authenticate
 
 	place *api.Request // the request's share of the node's limits
+	turn  readTurn     // the turn of an expensive read
+
+	hasQueued bool // the request has waited for a turn
 
 	write api.Write // what the client has sent with its write, except for the steps
 	waits bool      // the request counts among its client's watches
@@ -52,6 +55,8 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 		if admitted, ok := rq.ctx.Value(admittedKey{}).(*request); ok {
 			rq.who, rq.place = admitted.who, admitted.place
 		}
+		rq.turn.memory = connOf(r).holder()
+		defer rq.turn.end()
 		defer rq.uncountWatch()
 		defer rq.keep(store.Kept{})
 		if err := serve(rq); err != nil && !rq.hasBegun {
@@ -63,9 +68,12 @@ func (s *Server) handlerOf(serve endpoint) http.HandlerFunc {
 
 // send answers with JSON. It returns nil, for an endpoint to return.
 func (rq *request) send(answer any) error {
-	if rq.hasBegun {
+	switch _, isEncoded := answer.(*pieces); {
+	case isEncoded || rq.turn.isHeld():
+		rq.sendPieces(encodePieces(answer))
+	case rq.hasBegun:
 		encodeJSON(rq.w, answer)
-	} else {
+	default:
 		writeJSON(rq.w, http.StatusOK, answer)
 	}
 	return nil
@@ -87,11 +95,17 @@ func (rq *request) hasLeft() bool {
 	return err != nil || http.NewResponseController(rq.w).Flush() != nil || rq.r.Method == http.MethodHead
 }
 
-// sendBytes answers with content, or with the part that the headers of the request ask for.
+// sendBytes answers with content, or with the part that the headers of the request ask for. It copies
+// nothing, and so needs no turn.
 func (rq *request) sendBytes(content []byte, mediaType, etag string) error {
+	rq.turn.end()
+	w := rq.w
+	if len(content) > chunk {
+		w = &pacedWriter{ResponseWriter: w}
+	}
 	rq.w.Header().Set("Content-Type", mediaType)
 	rq.w.Header().Set("ETag", etag)
-	http.ServeContent(rq.w, rq.r, "", time.Time{}, bytes.NewReader(content))
+	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(content))
 	return nil
 }
 
@@ -124,11 +138,8 @@ func (rq *request) visible(v store.View) visible.View {
 	return visible.New(rq.ctx, v, rq.who.User())
 }
 
-// searched is like visible, for an endpoint that searches many files, and answers with sendFound. The
-// searches end soon after the client has left.
-func (rq *request) searched(v store.View) visible.View { return rq.endingWithClient(rq.visible(v)) }
-
-// endingWithClient returns a view whose searches end soon after the client has left.
+// endingWithClient returns a view whose searches end soon after the client has left. The endpoint must answer
+// with sendFound.
 func (rq *request) endingWithClient(v visible.View) visible.View { return v.EndingIf(rq.hasLeft) }
 
 // may reports whether the sender has a permission for a file. The node checks each write, too.

@@ -13,8 +13,7 @@ import (
 )
 
 // A search reads a view, so it holds no lock that a write needs. But it competes for a processor. So
-// each user has one search at a time, which pauses after each burst of work. Work counts in bytes of
-// values.
+// it pauses after each burst of work. Work counts in bytes of values.
 const (
 	workPerFile   = 128
 	searchBurst   = 128 << 10
@@ -44,12 +43,7 @@ func (rq *request) serveSearch() error {
 		q.fail("the text to search for has to be UTF-8, of 1 to %d bytes", maxSearchText)
 	}
 
-	release := rq.searches.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return errSearchEnded
-	}
-	defer release()
-	v, err := rq.viewOfGlob(q, &search.Glob)
+	v, err := rq.viewOfGlob(q, &search.Glob, func(v visible.View) int { return rq.weigh(v, ofSearch, search, 0) })
 	if err != nil {
 		return err
 	}

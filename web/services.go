@@ -83,15 +83,25 @@ func (rq *request) serveServices() error {
 		return q.err
 	}
 
-	v, err := rq.viewOfInstances(dir, local)
+	view := func() (visible.View, error) { return rq.viewOfInstances(dir, local) }
+	v, err := view()
 	if err != nil {
 		return err
 	}
+	bytes := rq.weighServices(v, dir)
+	if wantsGone { // The search passes over all deletions in the history.
+		bytes += past.LogPeakBytes
+	}
+	if v, err = rq.turnWithView(v, bytes, view); err != nil {
+		return err
+	}
+
+	v = rq.endingWithClient(v)
 	records := services.ReadRecords(v, dir+"/**")
 	rq.setMarkAges(v, records)
 	statuses, isLast := records.Statuses(), records.LastInRotation()
 	answer := instanceList{
-		Rev: v.Applied(), Instances: []listedInstance{},
+		Rev: v.Applied(), Instances: make([]listedInstance, 0, len(statuses)),
 		Counts: make(map[services.State]int), Services: []*serviceCounts{}, byName: make(map[string]*serviceCounts),
 	}
 	for i := range statuses {
@@ -151,7 +161,7 @@ func (rq *request) viewOfInstances(dir string, local bool) (visible.View, error)
 			return visible.View{}, err
 		}
 	}
-	return rq.searched(all), rq.acquireList()
+	return rq.visible(all), nil
 }
 
 // ownerOfSession returns the label of a session, or else its name. It returns "" if there is no
@@ -198,35 +208,44 @@ func (rq *request) servePrometheusSD() error {
 		return q.err
 	}
 
-	all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
+	view := func() (visible.View, error) {
+		all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
+		if err != nil {
+			return visible.View{}, err
+		}
+		if begun, _ := all.Get(ctl.Begun); services.IsRelisting(begun) { // after an error, Prometheus keeps its targets
+			err = otherError(http.StatusServiceUnavailable, services.ErrRelisting.Error())
+		}
+		return rq.visible(all), err
+	}
+	v, err := view()
+	if err == nil {
+		v, err = rq.turnWithView(v, rq.weighGlobs(v, ofTargets, dir+"/"+cmp.Or(service, "*")+"/*"), view)
+	}
 	if err != nil {
 		return err
 	}
 
-	if begun, _ := all.Get(ctl.Begun); services.IsRelisting(begun) { // after an error, Prometheus keeps its targets
-		return otherError(http.StatusServiceUnavailable, services.ErrRelisting.Error())
-	}
-
-	v, groups := rq.searched(all), []targetGroup{}
+	v = rq.endingWithClient(v)
 	files := services.Files(v, dir)
 	if service != "" {
 		files = services.FilesOf(v, dir, service)
 	}
-
-	for f := range files {
-		if f.Err == nil {
-			groups = append(groups, newTargetGroup(f))
+	return rq.sendFound(v, encodePieces(lazyList[targetGroup](func(yield func(*targetGroup) bool) {
+		for f := range files {
+			if f.Err == nil && !yield(newTargetGroup(f)) {
+				return
+			}
 		}
-	}
-	return rq.sendFound(v, groups)
+	})))
 }
 
 // newTargetGroup returns the target group of an instance. Its label for tags has commas around each
 // tag, so that a pattern such as .*,eu,.* finds the tag eu.
-func newTargetGroup(f services.File) targetGroup {
+func newTargetGroup(f services.File) *targetGroup {
 	labels := map[string]string{"__meta_doozer_service": f.Service, "__meta_doozer_instance": f.ID}
 	if len(f.Instance.Tags) > 0 {
 		labels["__meta_doozer_tags"] = "," + strings.Join(f.Instance.Tags, ",") + ","
 	}
-	return targetGroup{[]string{f.Instance.String()}, labels}
+	return &targetGroup{[]string{f.Instance.String()}, labels}
 }

@@ -91,9 +91,6 @@ func (rq *request) listSessions() error {
 	}
 
 	s, err := rq.recentSnapshot(local)
-	if err == nil {
-		err = rq.acquireList()
-	}
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,7 @@ func TestSessionListSharesSnapshot(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.addSession("A")
 	s, url := start(t, Config{Store: w.Store, Node: lone{w}})
-	s.snapshots.byUser.Store((*rights.User)(nil), &sessionSnapshot{rev: w.View().Applied()})
+	s.snapshots.Store((*rights.User)(nil), &sessionSnapshot{rev: w.View().Applied()})
 	w.addSession("B")
 	assert.Equal(t, 0, parseSessionList(t, call(t, "GET", url+"/v1/sessions?local=1", "").body).Sessions.Total)
 	assert.Equal(t, 2, parseSessionList(t, call(t, "GET", url+"/v1/sessions", "").body).Sessions.Total)

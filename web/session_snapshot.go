@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/internal/meta/owners"
@@ -43,51 +42,53 @@ type searchedSession struct {
 	text string
 }
 
-// snapshotCache has the snapshots that are still reused. The zero value is ready.
-type snapshotCache struct {
-	readers listSemaphore // lets one request of each user read a snapshot, while the others wait for that one
-	byUser  sync.Map      // from *rights.User, which is replaced with its rules, to *sessionSnapshot
-}
-
 // recentSnapshot returns a snapshot of the present state. If local is true, it can be up to maxReuse old.
 func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
-	all, err := rq.presentView("/**", local)
+	var user *rights.User
+	view := func() (visible.View, error) {
+		all, err := rq.presentView("/**", local)
+		rq.keep(rq.cfg.Store.KeptByView(all))
+		user = rq.who.User()
+		return visible.New(rq.ctx, all, user), err
+	}
+	v, err := view()
 	if err != nil {
 		return nil, err
 	}
-	rq.keep(rq.cfg.Store.KeptByView(all))
-	defer rq.keep(store.Kept{})
-	cache := &rq.snapshots
-	release := cache.readers.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return nil, errSearchEnded
+	leastRev := v.Applied()
+	if v, err = rq.turnWithView(v, rq.weighSessions(v), view); err != nil {
+		return nil, err
 	}
-	defer release()
 
-	user := rq.who.User()
-	if kept, ok := cache.byUser.Load(user); ok {
-		if s := kept.(*sessionSnapshot); local || s.rev >= all.Applied() {
+	if kept, ok := rq.snapshots.Load(user); ok {
+		if s := kept.(*sessionSnapshot); local || s.rev >= leastRev {
 			return s, nil
 		}
 	}
-	began := time.Now()
-	s, err := readSnapshot(rq.endingWithClient(visible.New(rq.ctx, all, user)), user)
+	began, cache := time.Now(), &rq.snapshots
+	s, err := readSnapshot(rq.endingWithClient(v), user)
 	if err != nil {
 		return nil, err
 	}
-	cache.byUser.Store(user, s)
-	time.AfterFunc(min(reuseFactor*time.Since(began), maxReuse), func() { cache.byUser.CompareAndDelete(user, s) })
+	cache.Store(user, s)
+	time.AfterFunc(min(reuseFactor*time.Since(began), maxReuse), func() { cache.CompareAndDelete(user, s) })
 	return s, nil
 }
 
-// checkVersion returns errSessionChanged unless a session has a version in the state all.
-func (rq *request) checkVersion(all store.View, name, version string) error {
-	v := rq.visible(all) // before the wait, so that the user is charged for the view meanwhile
-	release := rq.snapshots.readers.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return errSearchEnded
+// checkVersion returns errSessionChanged unless a session has a version before the request's write.
+func (rq *request) checkVersion(name, version string) error {
+	view := func() (visible.View, error) {
+		all, err := rq.stateBeforeWrite()
+		return rq.visible(all), err
 	}
-	defer release()
+	v, err := view()
+	if err == nil {
+		v, err = rq.turnWithView(v, rq.weighSessions(v), view)
+	}
+	if err != nil {
+		return err
+	}
+	defer rq.turn.end() // before the write
 
 	s, err := readSnapshot(v, rq.who.User())
 	if err != nil {

@@ -201,11 +201,7 @@ func (rq *request) endSession() error {
 		steps = append(steps, store.Step{Kind: store.Check, Path: place, Rev: token})
 	}
 	if version := q.values.Get("version"); version != "" {
-		v, err := rq.stateBeforeWrite()
-		if err == nil {
-			err = rq.checkVersion(v, name, version)
-		}
-		if err != nil {
+		if err := rq.checkVersion(name, version); err != nil {
 			return err
 		}
 	}

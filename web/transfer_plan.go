@@ -31,6 +31,15 @@ func (rq *request) serveTransferPlan() error {
 		return err
 	}
 
+	v := rq.visible(rq.cfg.Store.View())
+	bytes := rq.weighTree(v, ofPlan, t.From)
+	if store.CheckPath(t.To) == nil { // Otherwise the plan explains what is wrong.
+		bytes += rq.weighTree(v, ofPlan, t.To)
+	}
+	if err := rq.awaitTurn(max(bytes, workBytes)); err != nil {
+		return err
+	}
+
 	plan, err := rq.planTransfer(t)
 	switch {
 	case err == nil:
@@ -47,12 +56,6 @@ func (rq *request) serveTransferPlan() error {
 
 // planTransfer returns a plan only if the sender can carry out all of it at once.
 func (rq *request) planTransfer(t *undo.Transfer) (*transferPlan, error) {
-	release := rq.undoPlans.take(rq.ctx, rq.who.Name())
-	if release == nil {
-		return nil, errSearchEnded
-	}
-	defer release()
-
 	now, src := rq.cfg.Store.View(), &undoSource{rq: rq}
 	p, goals, err := t.Plan(rq.ctx, src, now.Applied())
 	if err != nil {

@@ -125,11 +125,16 @@ func (rq *request) serveUndoPlan() error {
 		return err
 	}
 
+	wanted := planQuery{rq.who.Name(), path, to, change}
+	if err := rq.awaitTurn(rq.weighUndo(wanted)); err != nil {
+		return err
+	}
+
 	limited := *rq
 	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
 	defer cancel()
 	limited.ctx = ctx
-	plan, err := limited.planUndo(planQuery{rq.who.Name(), path, to, change}, at)
+	plan, err := limited.planUndo(wanted, at)
 	switch half, isHalf := errors.AsType[*undo.HalfMoveError](err); {
 	case err == nil:
 		return rq.send(plan)
@@ -173,12 +178,6 @@ type wholePlan struct {
 
 // planUndo returns the part of a plan that begins at a cursor.
 func (rq *request) planUndo(q planQuery, at planCursor) (*undoPlan, error) {
-	release := rq.undoPlans.take(rq.ctx, q.user)
-	if release == nil {
-		return nil, errSearchEnded
-	}
-	defer release()
-
 	p := rq.openPlans.take(q, at)
 	if p == nil || !rq.mayWriteAll(p.partsFrom(at.sent)) {
 		var err error

@@ -17,8 +17,7 @@ import (
 )
 
 // maxPlanned limits the files in an undo plan's present state, and in its target state. Larger plans
-// need the CLI. A plan shares its values with the store, and a user gets one plan at a time. So a plan
-// of this size takes about as much memory as the file listings that one user may request concurrently.
+// need the CLI. A plan shares its values with the store, so this bounds its memory: see ofPlan.
 const maxPlanned = 100_000
 
 // undoSource lets the planner read this node's store as the sender of a request sees it.

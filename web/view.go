@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
 )
@@ -32,20 +33,30 @@ func (rq *request) viewOfPath(q *query, path string) (visible.View, error) {
 const directoryHeader = "Doozer-Directory"
 
 // viewOfGlob returns the state of the store that the URL parameters select, for a request about the
-// files that match g: see selectView. The answer can be large, so viewOfGlob also waits for a permit
-// from acquireList. Searches in the view end as those of request.searched do.
+// files that match g: see selectView. It also waits for a turn, with the memory that weigh returns. Searches in the
+// view end with the client.
 //
 // If *g is the path of a directory in that state, viewOfGlob replaces it by the glob of the files below.
-func (rq *request) viewOfGlob(q *query, g *store.Glob) (visible.View, error) {
-	v, err := rq.selectView(q, g.String(), func(v visible.View) error { return v.CheckGlob(*g) })
+func (rq *request) viewOfGlob(q *query, g *store.Glob, weigh func(visible.View) int) (visible.View, error) {
+	asked := *g
+	resolve := func() (visible.View, error) {
+		v, err := rq.selectView(q, asked.String(), func(v visible.View) error { return v.CheckGlob(asked) })
+		if err == nil {
+			*g = v.Resolve(asked)
+		}
+		return v, err
+	}
+	v, err := resolve()
+	if err == nil {
+		v, err = rq.turnWithView(v, weigh(v), resolve)
+	}
 	if err != nil {
 		return v, err
 	}
-	if below := v.Resolve(*g); below.String() != g.String() {
+	if g.String() != asked.String() {
 		rq.w.Header().Set(directoryHeader, "1")
-		*g = below
 	}
-	return rq.endingWithClient(v), rq.acquireList()
+	return rq.endingWithClient(v), nil
 }
 
 // selectView returns the store as the sender sees it, in the state that the URL parameters select. "rev"
@@ -94,24 +105,19 @@ func (rq *request) presentView(path string, local bool) (store.View, error) {
 }
 
 // syncUnless waits until the store is recent enough for a linearizable read. If local is true, it
-// returns at once, and so needs no quorum.
+// returns at once, and so needs no quorum. A read does this before it queues for a turn, and need not repeat it.
 func (rq *request) syncUnless(local bool) error {
-	if local {
+	if local || rq.hasQueued {
 		return nil
 	}
 	return rq.cfg.Node.Sync(rq.ctx)
 }
 
 // pastView returns the state at revision rev, or at the given time if rev is 0. It reads this node's
-// history or journal.
+// history or journal. A search for a time, and a read of the journal, need a turn.
 func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v store.View, err error) {
-	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
-	defer cancel()
 	if rev == 0 {
-		if err := rq.syncUnless(local); err != nil {
-			return v, err
-		}
-		if rev, err = rq.cfg.Past.RevAt(ctx, at); err != nil {
+		if rev, err = rq.revAt(at, local); err != nil {
 			return v, err
 		}
 	}
@@ -122,7 +128,34 @@ func (rq *request) pastView(path string, rev int64, at time.Time, local bool) (v
 	if err := rq.durable.AwaitRev(rq.ctx, rev, path, time.Now()); err != nil {
 		return v, err
 	}
+	if err := rq.awaitPastTurn(); err != nil {
+		return v, err
+	}
+	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
+	defer cancel()
 	return rq.cfg.Past.View(ctx, rev, path)
+}
+
+// revAt returns the revision that the tree had at a time.
+func (rq *request) revAt(at time.Time, local bool) (int64, error) {
+	if err := rq.syncUnless(local); err != nil {
+		return 0, err
+	}
+	if err := rq.awaitPastTurn(); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(rq.ctx, journalMax)
+	defer cancel()
+	return rq.cfg.Past.RevAt(ctx, at)
+}
+
+// awaitPastTurn waits for a turn to read the past, unless the request has one. So it changes nothing in a plan,
+// whose goroutines share the request.
+func (rq *request) awaitPastTurn() error {
+	if rq.turn.isHeld() {
+		return nil
+	}
+	return rq.awaitTurn(past.ReadBytes)
 }
 
 // viewAt returns the state at a revision from the history.

@@ -29,8 +29,8 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// These limits apply to each request. A stream lifts readTimeout and writeTimeout, and sets its own
-// deadline for each write.
+// These limits apply to each request. A stream or a large answer lifts readTimeout and writeTimeout, and
+// sets its own deadline for each write.
 const (
 	readTimeout    = 10 * time.Second
 	writeTimeout   = 30 * time.Second
@@ -92,20 +92,14 @@ type Server struct {
 	http     *http.Server
 	forced   atomic.Pointer[forcedValue]
 
-	permits   listSemaphore
-	undoPlans listSemaphore // limits concurrent planning of undos, copies, moves and deletions
-
 	openPlans openPlans
 	bodyTurns bodyTurns
 
 	lockWaiters lockqueue.Waiters
-	snapshots   snapshotCache
+	snapshots   sync.Map // from *rights.User, which is replaced with its rules, to *sessionSnapshot
 
 	firstLinks  health.FirstLinks
 	firstMemory health.FirstMemory
-
-	// These semaphores limit concurrent searches of values, exports of directories, and checks of edits.
-	searches, exports, checks listSemaphore
 
 	// All streams share these fields.
 	buffers   bufferPool
@@ -144,8 +138,6 @@ func New(cfg Config) (*Server, error) {
 	s.conns.load, s.conns.audit = &cfg.Counts.HTTP, s.audit
 	s.serving, s.endStreams = context.WithCancel(context.Background())
 
-	s.undoPlans.perUser, s.searches.perUser, s.exports.perUser, s.checks.perUser = 1, 1, 1, 1
-	s.snapshots.readers.perUser = 1
 	s.addRoutes()
 	s.http = s.conns.newServer(s.completeAnswers(s.handlerOf((*request).route)), cfg.Log)
 	return s, nil

@@ -23,6 +23,11 @@ const (
 	// need one of the slots that are reserved for brief requests.
 	waiting
 
+	// reading is for an expensive read, from its wait for a Turn until the client has its answer. It counts as a
+	// client, so that a burst of reads leaves the reserved slots to brief requests. Beyond the limits on clients,
+	// such reads may take 1/readsShare of those slots, so that a full node still serves lists and the web UI.
+	reading
+
 	// monitor is for a health check, the metrics or a request of the web UI, and page is for the web UI's
 	// stream. API requests cannot take these slots, so a full node can still be monitored.
 	monitor
@@ -30,6 +35,9 @@ const (
 
 	places // the number of kinds of slot
 )
+
+// readsShare is explained at the constant reading.
+const readsShare = 4
 
 // Request is an HTTP request that may hold a slot. Once it has been passed to a Limits, the caller must
 // call EndRequest.
@@ -76,6 +84,31 @@ func (l *Limits) BeginMonitoring(r *Request) {
 	} else {
 		l.move(r, none)
 	}
+}
+
+// BeginRead gives a request a slot for an expensive read, unless it has a slot in which it may wait. The error is as
+// for BeginRequest, and the request then keeps its previous slot.
+func (l *Limits) BeginRead(r *Request) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.place == reading || r.place == waiting || r.place == page {
+		return nil
+	}
+
+	l.count(r, -1) // do not count the request's current slot against it
+	why := l.whyNoRequest()
+	if why == "" && l.held[reading] >= max(1, l.most.Requests/readsShare) {
+		why = cmp.Or(l.whyNoClient(), l.whyNotFrom(r.Host, l.hosts[r.Host].clients()))
+	}
+	l.count(r, 1)
+	if why != "" {
+		return l.refuse(ErrFull, why)
+	}
+	if err := l.reserveFor(r, HTTPBytes, clientShare); err != nil {
+		return err
+	}
+	l.move(r, reading)
+	return nil
 }
 
 // BeginWait gives a request a slot in which it may wait or send a stream, unless it has such a slot
@@ -148,13 +181,15 @@ func (l *Limits) reserveFor(r *Request, bytes, share int) error {
 	return nil
 }
 
-func (l *Limits) httpClients() int { return l.held[waiting] + max(0, l.held[brief]-l.most.Requests) }
+func (l *Limits) httpClients() int {
+	return l.held[waiting] + l.held[reading] + max(0, l.held[brief]-l.most.Requests)
+}
 
 func (l *Limits) monitors() int { return l.held[monitor] + l.held[page] }
 
 // requestRoom returns how many more API requests may be in progress.
 func (l *Limits) requestRoom() int {
-	return l.most.Clients + l.most.Requests - l.tcp - l.held[waiting] - l.held[brief]
+	return l.most.Clients + l.most.Requests - l.tcp - l.held[waiting] - l.held[reading] - l.held[brief]
 }
 
 // whyNoRequest returns the limit that another API request would exceed, or "".
@@ -184,7 +219,7 @@ func (l *Limits) count(r *Request, n int) {
 		return
 	case brief:
 		l.addToHost(r.Host, hostUse{brief: n})
-	case waiting:
+	case waiting, reading:
 		l.addToHost(r.Host, hostUse{waiting: n})
 	}
 	l.held[r.place] += n

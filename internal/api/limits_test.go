@@ -116,6 +116,22 @@ func TestHTTPKeepsItsPlaces(t *testing.T) {
 	assert.Equal(t, http.StatusServiceUnavailable, ProblemOf(l.BeginWait(&second, 0)).Status)
 }
 
+// Expensive reads count as clients. At a full node or address, they take only a part of the reserved slots.
+func TestReadsLeavePlaces(t *testing.T) {
+	fillReads := func(l *Limits, host netip.Addr) int {
+		return admitted(func() error { return l.BeginRead(&Request{Host: host}) })
+	}
+	l := smallLimits(func(most *LimitsConfig) { most.Requests, most.HostClients = 8, 4 })
+	assert.Equal(t, 4, fillReads(l, hostA))
+	assert.Equal(t, 4, fillReads(l, hostB))
+	assert.Equal(t, 8, l.fillBrief(hostA))
+
+	l = smallLimits(func(most *LimitsConfig) { most.Requests = 8 })
+	assert.Equal(t, 10, l.fillTCP(hostA, Ordinary))
+	assert.Equal(t, 2, fillReads(l, hostB))
+	assert.Equal(t, 8-2, l.fillBrief(hostB))
+}
+
 // However HTTP has filled a node, an administrator on its machine can connect.
 func TestLocalReserveIsForTCP(t *testing.T) {
 	l := smallLimits(func(most *LimitsConfig) { most.Waits = 6 })
@@ -200,6 +216,8 @@ func TestConnectionsStayWithinTheirFiles(t *testing.T) {
 				all = slices.DeleteFunc(all, func(other *client) bool { return other == c && end(c) })
 			case c.port == TCP:
 				c.isAdded = c.isAdded || l.AdmitClient(c, c.Host, map[netip.Addr]Standing{hostA: Local}[c.Host]) == nil
+			case c.place != none && random.IntN(2) == 0:
+				_ = l.BeginRead(&c.Request)
 			case c.place != none:
 				_ = l.BeginWait(&c.Request, 0)
 			case random.IntN(4) == 0:

@@ -123,6 +123,50 @@ func (h *Holder) AwaitTurn(ctx context.Context, bytes int) (*Turn, error) {
 	return nil, ctx.Err()
 }
 
+// TryTurn is AwaitTurn for a read that holds memory already, and so must not wait. ok is false if it would have to.
+func (h *Holder) TryTurn(bytes int) (t *Turn, ok bool) {
+	a := h.lockAccount()
+	if a == nil {
+		return nil, true
+	}
+	defer a.ledger.mu.Unlock()
+	t = &Turn{holder: h, account: a, bytes: int64(max(bytes, 1))}
+	if a.reads.waiting.Len() > 0 || !t.tryStart() {
+		return nil, false
+	}
+	a.holders++
+	return t, true
+}
+
+// Grow raises the reservation to bytes, for a read that learns its size as it builds. It never waits. If it returns
+// false, the read has to drop what it has built, call End, and wait for a larger Turn.
+func (t *Turn) Grow(bytes int) bool {
+	if t == nil {
+		return true
+	}
+	l := t.account.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t.pool == noPool {
+		return false
+	}
+	t.addBytes(-t.bytes)
+	load := t.account.readLoad()
+	load.canBuildNow = true
+	pool := t.pool
+	if pool == sharedPool {
+		pool = load.admit(int64(bytes))
+	}
+	if pool == noPool {
+		t.addBytes(t.bytes)
+		return false
+	}
+	t.bytes = int64(bytes)
+	t.charge(pool)
+	l.startWaitingReads() // A move to the oversize pool frees shared memory.
+	return true
+}
+
 // Built says that the read has built its answer, or has to wait for something other than the processors. The user's
 // next read may then build, and only bytes stay reserved. Built never waits, and may be called again.
 func (t *Turn) Built(bytes int) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ha/doozer/client/internal/conn"
+	"github.com/ha/doozer/internal/sys/intake"
 	"github.com/ha/doozer/proto"
 )
 
@@ -75,6 +76,9 @@ type openSearch struct {
 // beginSearch sends the request of a search. If heldOn is not nil, the caller flushes that connection.
 func (c *Client) beginSearch(ctx context.Context, s Search, opts []ReadOption, heldOn *conn.Conn) *openSearch {
 	o := &openSearch{asked: s, cursor: searchCursor{verb: c.listVerb(s.Glob), search: s, opts: opts}}
+	if limit := intake.Of(ctx); limit != nil && !s.NoFiles {
+		o.cursor.meter = limit.NewMeter()
+	}
 	if s.SomeReadable || s.AllReadable || s.NoFiles && !s.Count {
 		o.cursor.verb = proto.Request_WALK // a question about permissions means the path itself
 	}
@@ -108,7 +112,7 @@ func (o *openSearch) awaitPage() (Page, error) {
 	if err != nil && err != io.EOF {
 		return Page{}, err
 	}
-	return o.cursor.page, nil
+	return o.cursor.page, o.cursor.refusal
 }
 
 // mostReserved limits the files for which a search makes room because of the node's count.
@@ -122,6 +126,18 @@ type searchCursor struct {
 	page   Page // the result
 	begun  bool // page.Rev is known
 	bytes  int  // the length of the values in page
+
+	meter   intake.Meter // nil if the search has no limit on its memory
+	prepaid int          // the files for which the meter has allowed room in advance
+	refusal error        // the meter's error
+}
+
+// mayKeep asks the meter for more memory.
+func (c *searchCursor) mayKeep(files, bytes int) bool {
+	if c.meter != nil && c.refusal == nil {
+		c.refusal = c.meter(files, bytes)
+	}
+	return c.refusal == nil
 }
 
 func (c *searchCursor) FillRequest(q *conn.Request) {
@@ -160,13 +176,17 @@ func (c *searchCursor) FillRequest(q *conn.Request) {
 }
 
 // NoteReply implements conn.Cursor. It adds the files to the page itself, since the stream's queue would be full
-// long before a large page is. It returns true only to end the search early, at Search.MaxBytes.
+// long before a large page is. It returns true only to end the search early: at Search.MaxBytes, or at a refusal
+// of the meter.
 func (c *searchCursor) NoteReply(r *conn.Reply) bool {
 	switch isFile := r.Has(proto.Response_SET_EVENT); {
 	case !isFile && !c.begun:
 		c.begun, c.page.State, c.page.Count = true, State{r.Rev, r.Changed}, int(r.Len)
 		if s := &c.search; s.Count && !s.NoFiles && s.Limit == 0 && s.MaxBytes == 0 && s.After == "" {
-			c.page.Files = slices.Grow(c.page.Files, min(max(c.page.Count, 0), mostReserved))
+			if c.prepaid = min(max(c.page.Count, 0), mostReserved); !c.mayKeep(c.prepaid, 0) {
+				return true
+			}
+			c.page.Files = slices.Grow(c.page.Files, c.prepaid)
 		}
 		return false
 	case !isFile:
@@ -181,6 +201,9 @@ func (c *searchCursor) NoteReply(r *conn.Reply) bool {
 	}
 	if c.search.MaxBytes > 0 && c.bytes >= c.search.MaxBytes {
 		c.page.More = true
+		return true
+	}
+	if !c.mayKeep(min(max(len(files)+1-c.prepaid, 0), 1), len(r.Path)+len(r.Value)+len(r.Origin)) {
 		return true
 	}
 	if len(files) == cap(files) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bmizerany/assert"
 
+	"github.com/ha/doozer/internal/sys/intake"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/proto"
 )
@@ -113,4 +114,35 @@ func servePage(t *testing.T, w *fakeCluster, files []string, cutAfter int) func(
 		}
 		return out
 	}
+}
+
+// countingLimit refuses more than so many files.
+type countingLimit struct{ most, files, bytes int }
+
+var errLimit = errors.New("too many files")
+
+func (l *countingLimit) NewMeter() intake.Meter {
+	return func(files, bytes int) error {
+		if l.files, l.bytes = l.files+files, l.bytes+bytes; l.files > l.most {
+			return errLimit
+		}
+		return nil
+	}
+}
+
+// A search charges each file once, and fails instead of returning a part of its result.
+func TestSearchObeysIntakeLimit(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		c, ctx := startNode(t, steadyConfig()).pinnedClient(t), shortContext(t)
+		value := make([]byte, 1000)
+		_, err := c.Commit(ctx, new(Txn).Set("/d/a", Clobber, value).Set("/d/b", Clobber, value).Set("/d/c", Clobber, value))
+		assert.Equal(t, nil, err)
+		for _, counts := range []bool{false, true} {
+			search, limit := Search{Glob: "/d/*", Count: counts}, &countingLimit{most: 3}
+			page, err := c.Search(intake.With(ctx, limit), search)
+			assert.T(t, err == nil && len(page.Files) == 3 && limit.files == 3 && limit.bytes/1000 == 3, err, limit)
+			_, err = c.Search(intake.With(ctx, &countingLimit{most: 2}), search)
+			assert.T(t, errors.Is(err, errLimit), err)
+		}
+	})
 }

@@ -80,6 +80,7 @@ type Report struct {
 	Version string
 	URL     string   // the URL for etcd's clients; "" until the cluster has answered
 	CutOff  bool     // the child gets no answers from a quorum
+	Problem string   // why the child cannot serve although a quorum answers, or ""
 	Metrics [][]byte // each is a MetricFamily of Prometheus, in the format of Protocol Buffers
 	Failure string   // why the child exits; set only in its last report
 

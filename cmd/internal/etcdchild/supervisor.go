@@ -132,6 +132,8 @@ func (s *Supervisor) Status() *proto.EtcdStatus {
 		st.Problem = ProgramName + " gets no answers from the cluster"
 	case st.URL == "":
 		st.Problem = s.lastEnd
+	case s.report.Problem != "":
+		st.Problem = s.report.Problem
 	case s.crashes >= crashLoop:
 		st.Serves, st.Problem = true, "it fails again and again: "+s.lastEnd
 	default:

@@ -115,6 +115,13 @@ func TestChildWithoutClusterHasProblem(t *testing.T) {
 	})
 }
 
+func TestChildThatCannotServeSaysWhy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := supervise(t, reports(Report{URL: "http://a:1", Problem: "watches wait"}, time.Hour))
+		assert.Equal(t, proto.EtcdStatus{Problem: "watches wait", URL: "http://a:1"}, s.after(1))
+	})
+}
+
 func TestSilentChildIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs := func(ctx context.Context, hear func(Report)) error {

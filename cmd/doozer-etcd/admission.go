@@ -8,13 +8,13 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"strconv"
 	"sync"
 	"sync/atomic"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/load"
 )
@@ -48,8 +48,9 @@ type port struct {
 	net.Listener
 	limits *api.Limits
 	load   load.Table
-	byID   sync.Map // maps the ID of each open connection to its *portConn
-	lastID atomic.Int64
+
+	jsonCalls sync.Map // maps the ID of each call of the JSON API to its *jsonCall
+	lastID    atomic.Int64
 
 	readers sync.Map // its keys are the *portConn values with unsent responses
 
@@ -86,40 +87,43 @@ func (p *port) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &portConn{Conn: nc, port: p, id: strconv.FormatInt(p.lastID.Add(1), 10), from: nc.RemoteAddr().String()}
+	c := &portConn{Conn: nc, port: p, from: nc.RemoteAddr().String()}
 	from, _ := netip.ParseAddrPort(c.from) // a TCP address always parses
 	c.host = from.Addr().Unmap()
-	p.byID.Store(c.id, c)
+	c.reads = reads.NewConn(&c.memory, p.limits.Most().Memory, c.setUnsent)
 	p.load.Add(&c.meter, c.from)
 	p.limits.AddPending(api.TCP, c)
 	return c, nil
 }
 
-// senderField is the gRPC metadata key under which the JSON API passes on the ID of its client's
-// connection. The connection determines the client's certificate. A remote address could not replace the
-// ID, since two connections can have the same address.
+// senderField is the gRPC metadata key under which the JSON API passes on the ID of a call, which leads
+// to its client's connection. The connection determines the client's certificate. A remote address could
+// not replace the ID, since two connections can have the same address.
 const senderField = "doozer-sender"
 
 // connOf returns the client connection on which a call arrived, or nil if the connection is no longer
-// known.
-func (p *port) connOf(ctx context.Context) *portConn {
+// known. json is set for a call of the JSON API.
+func (p *port) connOf(ctx context.Context) (conn *portConn, json *jsonCall) {
 	sender, ok := peer.FromContext(ctx)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	addr, ok := sender.Addr.(connAddr)
 	if ok {
-		return addr.conn
+		return addr.conn, nil
 	}
 
 	passed := metadata.ValueFromIncomingContext(ctx, senderField)
 	if sender.Addr.Network() != "bufconn" || len(passed) == 0 {
-		return portConnIn(ctx)
+		return portConnIn(ctx), nil
 	}
 	// Only the last value is from the JSON API itself. Earlier values come from the client's headers.
-	found, _ := p.byID.Load(passed[len(passed)-1])
-	c, _ := found.(*portConn)
-	return c
+	found, ok := p.jsonCalls.Load(passed[len(passed)-1])
+	if !ok {
+		return nil, nil
+	}
+	json = found.(*jsonCall)
+	return json.conn, json
 }
 
 // portConnOf returns the connection from port.Accept that c wraps.
@@ -142,15 +146,13 @@ func portConnIn(ctx context.Context) *portConn {
 type portConn struct {
 	net.Conn
 	port  *port
-	id    string
 	from  string // the client's address, as host:port
 	host  netip.Addr
 	meter load.Meter
 	calls atomic.Int64 // the number of calls in progress
 
-	memory   api.Holder // what the connection makes the process keep: see memory.go
-	unsentMu sync.Mutex
-	unsent   int // the bytes of large responses that are in memory
+	memory api.Holder // what the connection makes the process keep: see memory.go
+	reads  *reads.Conn
 
 	certified certifiedUser // the user in the client's certificate; fixed after the TLS handshake
 
@@ -176,11 +178,15 @@ func (c *portConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn.
-func (c *portConn) Write(b []byte) (int, error) {
-	n, err := c.Conn.Write(b)
-	c.meter.Sent.Add(int64(n))
-	return n, err
+// Write implements net.Conn. It writes in parts, so that the meter shows the progress of a slow client.
+func (c *portConn) Write(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		var n int
+		n, err = c.Conn.Write(b[written:min(written+minProgress, len(b))])
+		written += n
+		c.meter.Sent.Add(int64(n))
+	}
+	return written, err
 }
 
 // CloseWrite shuts down the sending half of the TCP connection. awaitEnd needs this method.
@@ -205,8 +211,7 @@ func (c *portConn) Close() error {
 	c.closed = true
 	c.port.limits.RemovePending(api.TCP, c)
 	c.port.limits.Ledger.Close(&c.memory)
-	c.port.readers.Delete(c)
-	c.port.byID.Delete(c.id)
+	c.reads.Close()
 	c.port.load.Remove(&c.meter)
 	return c.Conn.Close()
 }

@@ -252,6 +252,9 @@ func (r *reporter) run(ctx context.Context, stdout io.Writer) {
 		report := etcdchild.Report{Version: version.Short()}
 		if s := r.server.Load(); s != nil {
 			report.URL, report.CutOff = s.opt.ownURL(s.conns.Addr().String()), s.majority.current().Err() != nil
+			if err := s.serving.checkWatches(ctx); err != nil {
+				report.Problem = err.Error()
+			}
 			report.Metrics, report.Load = s.metrics.encodeOwn(), s.loadReport()
 		}
 		_ = report.Send(stdout) // if the node has exited, stdin closes and ends the program

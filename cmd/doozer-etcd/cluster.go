@@ -14,6 +14,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/migrate"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/rights/own"
 )
 
@@ -97,8 +98,11 @@ func (s *maintenanceServer) Defragment(ctx context.Context, _ *pb.DefragmentRequ
 	return &pb.DefragmentResponse{Header: header}, err
 }
 
-// wholeView returns a view for a call that covers all keys. It refuses a user from whom keys can be
-// hidden, since the result would look complete.
+// walkBytes is the memory of a call that reads all keys page by page.
+const walkBytes = 8 << 20
+
+// wholeView waits for the turn of a call that covers all keys, and returns its view. It refuses a user from
+// whom keys can be hidden, since the result would look complete.
 func (s *maintenanceServer) wholeView(ctx context.Context) (*keyspace.View, error) {
 	mayRead, err := own.MayReadAll(ctx, s.Client, string(s.Dir), client.Local())
 	if err != nil {
@@ -106,6 +110,9 @@ func (s *maintenanceServer) wholeView(ctx context.Context) (*keyspace.View, erro
 	}
 	if !mayRead {
 		return nil, rpctypes.ErrGRPCPermissionDenied
+	}
+	if err := reads.Of(ctx).AwaitTurn(ctx, walkBytes); err != nil {
+		return nil, err
 	}
 	return s.majority.bestView(ctx, s.Store)
 }

@@ -37,7 +37,7 @@ func (s *server) newHandler(ctx context.Context) (http.Handler, error) {
 	}
 
 	mux := http.NewServeMux()
-	mux.Handle("/v3/", webSocketCalls(s.limitBodies(chargeAnswers(calls))))
+	mux.Handle("/v3/", webSocketCalls(s.limitBodies(s.port.chargeAnswers(calls))))
 	mux.HandleFunc("/v3beta/", func(w http.ResponseWriter, r *http.Request) { // the name of /v3/ in etcd 3.3
 		r.URL.Path = "/v3/" + strings.TrimPrefix(r.URL.Path, "/v3beta/")
 		mux.ServeHTTP(w, r)
@@ -67,8 +67,8 @@ func newGateway(ctx context.Context, conn *grpc.ClientConn) (*runtime.ServeMux, 
 		}),
 		runtime.WithMetadata(func(_ context.Context, r *http.Request) metadata.MD {
 			id := "" // Always set senderField, even to "". Otherwise a client could supply the value in a header.
-			if conn := portConnIn(r.Context()); conn != nil {
-				id = conn.id
+			if call, ok := r.Context().Value(jsonCallKey{}).(*jsonCall); ok {
+				id = call.id
 			}
 			return metadata.Pairs(senderField, id)
 		}),

@@ -6,11 +6,14 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
@@ -30,10 +33,10 @@ func TestHealth(t *testing.T) {
 	for path, want := range map[string]string{
 		"/livez":                              "ok\n",
 		"/readyz":                             "ok\n",
-		"/livez?verbose":                      "[+]serializable_read ok\nok\n",
+		"/livez?verbose":                      "[+]serializable_read ok\n[+]deadlock ok\nok\n",
 		"/readyz/linearizable_read":           "ok\n",
 		"/readyz/linearizable_read?verbose":   "[+]linearizable_read ok\nok\n",
-		"/readyz?verbose&exclude=non_learner": "[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\nok\n",
+		"/readyz?verbose&exclude=non_learner": "[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]watch_delivery ok\nok\n",
 		"/livez/serializable_read":            "ok\n",
 		"/health":                             `{"health":"true","reason":""}` + "\n",
 	} {
@@ -99,18 +102,55 @@ func TestHealthAfterLoss(t *testing.T) {
 	t.Parallel()
 	node, cluster := startStoppableNode(t)
 	addr := startServer(t, cluster)
+	ctx := patientContext(t)
+	statuses, err := grpc_health_v1.NewHealthClient(dialClient(t, addr).ActiveConnection()).Watch(ctx, new(grpc_health_v1.HealthCheckRequest))
+	assert.Equal(t, nil, err)
+	expectStatus := func(want string) {
+		got, err := statuses.Recv()
+		assert.Equal(t, []any{want, nil}, []any{got.GetStatus().String(), err})
+	}
+	expectStatus("SERVING")
 	node.Kill()
+	defer expectStatus("NOT_SERVING")
 	code, _ := getText(t, "http://"+addr+"/livez")
 	assert.Equal(t, http.StatusOK, code)
 
 	// Each answer must be "false". It names the cause once the server has dialed the node again.
-	ctx := patientContext(t)
 	for reason := ""; !strings.Contains(reason, "refused"); {
 		assert.T(t, wait.Sleep(ctx, 10*time.Millisecond), reason)
 		code, answer := getJSON(t, "http://"+addr+"/health")
 		assert.Equal(t, http.StatusServiceUnavailable, code)
 		assert.Equal(t, "false", answer["health"])
 		reason = answer["reason"].(string)
+	}
+}
+
+// Each form of health shows that watches are stuck. Only a failure that a restart fixes fails /livez.
+func TestHealthWithStuckWatches(t *testing.T) {
+	t.Parallel()
+	ctx := patientContext(t)
+	c, err := client.Dial(ctx, startNode(t))
+	assert.Equal(t, nil, err)
+	defer c.Close()
+	s, mux := &server{opt: &options{healthWithin: patience}, keys: &keyspace.Store{Client: c}}, http.NewServeMux()
+	s.serving.grpc = health.NewServer()
+	s.addHealth(mux)
+
+	for problem, want := range map[error]string{
+		nil:                     "200 200 200 SERVING",
+		keyspace.ErrFeedStarves: "503 503 200 NOT_SERVING",
+		keyspace.ErrFeedHangs:   "503 503 503 NOT_SERVING",
+	} {
+		s.serving.watches.Store(&problem)
+		s.serving.noteProbe(ctx, nil, nil)
+		got := ""
+		for _, path := range []string{"/health", "/readyz", "/livez"} {
+			answer := httptest.NewRecorder()
+			mux.ServeHTTP(answer, httptest.NewRequest("GET", path, nil))
+			got += strconv.Itoa(answer.Code) + " "
+		}
+		status, err := s.serving.grpc.Check(ctx, new(grpc_health_v1.HealthCheckRequest))
+		assert.Equal(t, []any{want, nil}, []any{got + status.GetStatus().String(), err})
 	}
 }
 

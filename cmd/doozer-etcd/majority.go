@@ -28,14 +28,17 @@ type majority struct {
 	mu    sync.Mutex
 	there context.Context // canceled with errNoLeader when the quorum is lost
 	lost  context.CancelCauseFunc
+
+	// probed, if not nil, gets the error of each probe, and errNoLeader while the quorum is lost.
+	probed func(ctx context.Context, probe, lost error)
 }
 
 var errNoLeader = rpctypes.ErrGRPCNoLeader
 
 // newMajority starts to monitor the cluster's quorum until ctx ends. It records the revisions that it
-// sees in times.
-func newMajority(ctx context.Context, c *client.Client, times *keyspace.Timeline) *majority {
-	m := new(majority)
+// sees in times, and calls probed after each probe.
+func newMajority(ctx context.Context, c *client.Client, times *keyspace.Timeline, probed func(context.Context, error, error)) *majority {
+	m := &majority{probed: probed}
 	m.begin()
 	times.NoteQuorum(time.Now()) // the gateway has just opened its keys
 	go m.follow(ctx, func(ctx context.Context) error {
@@ -78,6 +81,9 @@ func (m *majority) follow(ctx context.Context, ask func(context.Context) error) 
 			}
 		case time.Since(answered) >= keyspace.MajorityLost && ctx.Err() == nil:
 			m.lost(errNoLeader)
+		}
+		if m.probed != nil {
+			m.probed(ctx, err, context.Cause(m.current()))
 		}
 	}
 }

@@ -4,24 +4,25 @@ import (
 	"context"
 	"log/slog"
 	"math"
-	"net/http"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"time"
+	"weak"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/sys/memlimit"
 	"github.com/ha/doozer/internal/sys/wait"
 )
 
 // This file charges the memory of connections, calls, watches and unsent responses to the account of their
-// user, as a node does: see api.Ledger.
+// user, as a node does: see api.Ledger. Package reads charges a response while it is built.
 
 const (
 	connBytes  = 96 << 10 // the memory of a connection, with its first includedCalls calls
@@ -31,8 +32,9 @@ const (
 	// includedCalls is how many calls a connection can always begin, so that it can renew its leases.
 	includedCalls = 2
 
-	largeAnswer = 16 << 10 // smaller responses are not charged
 	minProgress = 64 << 10 // a client that reads fewer bytes in a second is slow
+	// chatterBytes is what pings and renewals can take in a second, next to a response that the client does not read.
+	chatterBytes = 512
 )
 
 // memoryForClients returns how many bytes clients may make this process keep: three quarters of Go's memory
@@ -63,64 +65,51 @@ func (c *sender) reserveCall() (err error) {
 	return err
 }
 
-// awaitReader delays a call that can have a large response, while its user is short of memory, and its
-// connection has large responses that are unsent.
-func (c *sender) awaitReader(ctx context.Context) error {
-	if c.method != pb.KV_Range_FullMethodName && c.method != pb.KV_Txn_FullMethodName {
-		return nil
-	}
-	for c.conn.memory.IsThrottled() && c.conn.addUnsent(0) > 0 {
-		if !wait.Sleep(ctx, budgetPollInterval) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// addUnsent adds to the bytes of the connection's large responses that are in memory, and returns their sum.
-func (c *portConn) addUnsent(bytes int) int {
-	c.unsentMu.Lock()
-	defer c.unsentMu.Unlock()
-	if c.unsent += bytes; c.unsent > 0 {
+// setUnsent records whether responses wait for the client.
+func (c *portConn) setUnsent(exist bool) {
+	if exist {
 		c.port.readers.Store(c, nil)
 	} else {
 		c.port.readers.Delete(c)
 	}
-	c.memory.SetBuffer(api.Network, c.unsent)
-	return c.unsent
 }
 
-// chargingCodec encodes the answer of a *sender, and charges a large one until gRPC frees it. gRPC queues a
-// response without waiting, and has no other way to tell when that has been sent.
-type chargingCodec struct{ encoding.CodecV2 }
-
-func newChargingCodec() chargingCodec { return chargingCodec{encoding.GetCodecV2(proto.Name)} }
-
-// Marshal implements encoding.CodecV2.
-func (codec chargingCodec) Marshal(v any) (mem.BufferSlice, error) {
-	from, ok := v.(*sender)
-	if !ok {
-		return codec.CodecV2.Marshal(v)
-	}
-	data, err := codec.CodecV2.Marshal(from.answer)
-	from.answer = nil
-	if err != nil || len(data) != 1 || data.Len() < largeAnswer {
+// encode notes a response, and returns it in the form that encodedCodec passes on. A large response stays charged
+// until gRPC frees it. gRPC queues a response without waiting, and has no other way to tell when that has been sent.
+func (c *sender) encode(answer any) (mem.BufferSlice, error) {
+	c.noteAnswer(answer)
+	data, err := c.server.codec.Marshal(answer)
+	if err != nil || len(data) != 1 || data.Len() < reads.FreeBytes {
 		return data, err
 	}
-	conn, bytes := from.conn, data.Len()
-	conn.addUnsent(bytes)
-	a := &unsentAnswer{conn: conn, data: data[0]}
-	a.backstop = runtime.AddCleanup(a, func(c *portConn) { c.addUnsent(-bytes) }, conn)
+	if c.json != nil {
+		c.json.add(c.read.Hold(jsonCopies * data.Len()))
+		return data, nil
+	}
+	a := &unsentAnswer{hold: c.read.Hold(cap(data[0].ReadOnlyData())), data: data[0]}
+	// If a call is cancelled at the moment of its response, gRPC leaves the buffer to the garbage collector.
+	queued := weak.Make(a)
+	a.hold.ReleaseWhen(func() bool { return queued.Value() == nil })
 	return mem.BufferSlice{mem.NewBuffer(new(a.data.ReadOnlyData()), a)}, nil
+}
+
+// encodedCodec is gRPC's codec for Protocol Buffers, but also accepts the results of sender.encode.
+type encodedCodec struct{ encoding.CodecV2 }
+
+func newEncodedCodec() encodedCodec { return encodedCodec{encoding.GetCodecV2(proto.Name)} }
+
+// Marshal implements encoding.CodecV2.
+func (codec encodedCodec) Marshal(v any) (mem.BufferSlice, error) {
+	if data, ok := v.(mem.BufferSlice); ok {
+		return data, nil
+	}
+	return codec.CodecV2.Marshal(v)
 }
 
 // unsentAnswer is the pool of a single buffer, which gRPC returns when it no longer needs the response.
 type unsentAnswer struct {
-	conn *portConn
+	hold *reads.Hold
 	data mem.Buffer
-	// backstop ends the charge if gRPC leaves the buffer to the garbage collector. It does that with the
-	// response to a call that has just been cancelled, and with those of a connection that has ended.
-	backstop runtime.Cleanup
 }
 
 // Get implements mem.BufferPool.
@@ -128,56 +117,51 @@ func (*unsentAnswer) Get(length int) *[]byte { return new(make([]byte, length)) 
 
 // Put implements mem.BufferPool.
 func (a *unsentAnswer) Put(*[]byte) {
-	a.backstop.Stop()
-	a.conn.addUnsent(-a.data.Len())
+	a.hold.Release()
 	a.data.Free()
-}
-
-// chargeAnswers charges the large responses of the JSON API while they are written.
-func chargeAnswers(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if conn := portConnIn(r.Context()); conn != nil {
-			w = chargingWriter{w, conn}
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-type chargingWriter struct {
-	http.ResponseWriter
-	conn *portConn
-}
-
-// Unwrap lets an http.ResponseController reach the connection.
-func (w chargingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-// Write implements http.ResponseWriter.
-func (w chargingWriter) Write(p []byte) (int, error) {
-	if len(p) >= largeAnswer {
-		w.conn.addUnsent(len(p))
-		defer w.conn.addUnsent(-len(p))
-	}
-	return w.ResponseWriter.Write(p)
 }
 
 // limitReaders reports the connections with unsent responses to the ledger each second, until ctx ends.
 func (p *port) limitReaders(ctx context.Context, log *slog.Logger) {
-	var sent map[*portConn]int64
+	var progress map[*portConn]readerProgress
+	var waited int   // the seconds for which reads have waited without a garbage collection
+	var cycles int64 // the number of garbage collections
 	for wait.Tick(ctx, time.Second) {
-		sent = p.reportReaders(sent, log)
+		progress = p.reportReaders(progress, log)
+		if len(progress) == 0 || p.limits.Ledger.WaitingReads() == 0 {
+			continue
+		}
+		// The reads may wait for a response that gRPC has forgotten, and an idle process collects no garbage.
+		var stats debug.GCStats
+		if debug.ReadGCStats(&stats); stats.NumGC != cycles {
+			waited, cycles = 0, stats.NumGC
+		} else if waited++; waited == 2 {
+			runtime.GC()
+		}
 	}
 }
 
-// reportReaders returns the bytes that each reported connection has been sent. before is the previous result.
-func (p *port) reportReaders(before map[*portConn]int64, log *slog.Logger) (sent map[*portConn]int64) {
+// readerProgress is how far a client had read at the latest report.
+type readerProgress struct {
+	taken  int64         // the bytes that the client has taken
+	silent time.Duration // how long it has taken no more than chatterBytes a second
+}
+
+// reportReaders returns the progress of each reported connection. before is the previous result.
+func (p *port) reportReaders(before map[*portConn]readerProgress, log *slog.Logger) map[*portConn]readerProgress {
 	var readers []api.Backlog
-	sent = make(map[*portConn]int64)
+	progress := make(map[*portConn]readerProgress)
 	for key := range p.readers.Range {
 		c := key.(*portConn)
-		sent[c] = c.meter.Sent.Load()
+		c.reads.ReleaseForgotten()
+		now := readerProgress{taken: c.takenBytes()}
 		earlier, hasWaited := before[c]
+		if hasWaited && now.taken-earlier.taken <= chatterBytes {
+			now.silent = earlier.silent + time.Second
+		}
+		progress[c] = now
 		readers = append(readers, api.Backlog{
-			Holder: &c.memory, IsSlow: hasWaited && sent[c]-earlier < minProgress,
+			Holder: &c.memory, IsSlow: hasWaited && now.taken-earlier.taken < minProgress, IsStalled: now.silent >= api.StallTime,
 			Disconnect: func(why error) {
 				log.Warn("connection ended", "client", c.from, "err", why)
 				c.Close()
@@ -185,5 +169,16 @@ func (p *port) reportReaders(before map[*portConn]int64, log *slog.Logger) (sent
 		})
 	}
 	p.limits.Ledger.Relieve(api.TCP, readers, nil)
-	return sent
+	return progress
+}
+
+// takenBytes returns how many bytes the client has received. The kernel knows that best: a write to a full socket
+// returns only after a large part of its buffer has drained.
+func (c *portConn) takenBytes() int64 {
+	if tcp, ok := c.Conn.(*clientConn); ok {
+		if acked := tcp.sock.Acked(); acked > 0 {
+			return int64(acked)
+		}
+	}
+	return c.meter.Sent.Load()
 }

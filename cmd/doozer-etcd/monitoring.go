@@ -139,7 +139,7 @@ func (s *server) serveMetrics(ctx context.Context) error {
 // healthWithin returns how long a check of the cluster may take.
 func (s *server) healthWithin() time.Duration { return cmp.Or(s.opt.healthWithin, 5*time.Second) }
 
-// healthCheck is one of the checks that etcd has at /readyz and /livez.
+// healthCheck is one of the checks at /readyz and /livez.
 type healthCheck struct {
 	name string
 	run  func(context.Context) error
@@ -158,9 +158,10 @@ func (s *server) addHealth(mux *http.ServeMux) {
 
 	always := func(context.Context) error { return nil }
 	local, majority := healthCheck{"serializable_read", read(client.Local())}, healthCheck{"linearizable_read", read()}
-	s.addChecks(mux, "/livez", false, local)
-	s.addChecks(mux, "/readyz", true, local, majority,
-		healthCheck{"data_corruption", s.checkTree}, healthCheck{"non_learner", always})
+	watches := healthCheck{"watch_delivery", s.serving.checkWatches}
+	s.addChecks(mux, "/livez", 1, local, healthCheck{"deadlock", s.serving.checkDeadlock})
+	s.addChecks(mux, "/readyz", 0, local, majority,
+		healthCheck{"data_corruption", s.checkTree}, healthCheck{"non_learner", always}, watches)
 
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
@@ -171,7 +172,7 @@ func (s *server) addHealth(mux *http.ServeMux) {
 		}
 
 		code, health, reason := http.StatusOK, "true", ""
-		if err := check.run(ctx); err != nil {
+		if err := cmp.Or(check.run(ctx), watches.run(ctx)); err != nil {
 			code, health, reason = http.StatusServiceUnavailable, "false", cli.OneLine(err)
 		}
 		writeJSON(w, code, map[string]string{"health": health, "reason": reason})
@@ -191,36 +192,36 @@ func (s *server) checkTree(ctx context.Context) error {
 	return nil
 }
 
-// addChecks serves the combined result of checks at path, and each single check at path/NAME. If must is
-// false, path always answers "ok", and runs the checks only for ?verbose.
-func (s *server) addChecks(mux *http.ServeMux, path string, must bool, checks ...healthCheck) {
+// addChecks serves the combined result of checks at path, and each single check at path/NAME. optional is
+// the number of leading checks that cannot fail the combined result, and run there only for ?verbose.
+func (s *server) addChecks(mux *http.ServeMux, path string, optional int, checks ...healthCheck) {
 	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-		shown := checks
-		if !must && !r.URL.Query().Has("verbose") {
-			shown = nil
+		if r.URL.Query().Has("verbose") {
+			s.answerChecks(w, r, optional, checks)
+		} else {
+			s.answerChecks(w, r, 0, checks[optional:])
 		}
-		s.answerChecks(w, r, must, shown)
 	})
 	for _, check := range checks {
 		mux.HandleFunc("GET "+path+"/"+check.name, func(w http.ResponseWriter, r *http.Request) {
-			s.answerChecks(w, r, true, []healthCheck{check})
+			s.answerChecks(w, r, 0, []healthCheck{check})
 		})
 	}
 }
 
-// answerChecks runs the checks that the request does not exclude, and answers "ok". If a check fails and
-// must is true, it answers 503 with the results of all checks.
-func (s *server) answerChecks(w http.ResponseWriter, r *http.Request, must bool, checks []healthCheck) {
+// answerChecks runs the checks that the request does not exclude, and answers "ok". If a check after the
+// optional ones fails, it answers 503 with the results of all checks.
+func (s *server) answerChecks(w http.ResponseWriter, r *http.Request, optional int, checks []healthCheck) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.healthWithin())
 	defer cancel()
 	query, results, failed := r.URL.Query(), "", false
-	for _, check := range checks {
+	for i, check := range checks {
 		if slices.Contains(query["exclude"], check.name) {
 			continue
 		}
 		if err := check.run(ctx); err != nil {
 			results += fmt.Sprintf("[-]%s failed: %s\n", check.name, cli.OneLine(err))
-			failed = must
+			failed = failed || i >= optional
 		} else {
 			results += fmt.Sprintf("[+]%s ok\n", check.name)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/audit"
 	"github.com/ha/doozer/internal/api/load"
@@ -45,8 +46,22 @@ type sender struct {
 	user    string
 	request any // the request of a unary call; nil for a stream
 
-	answer   any // the response that chargingCodec encodes next
-	reserved int // the bytes that the call has been charged
+	reserved int         // the bytes that the call has been charged
+	read     *reads.Read // the memory of the call's responses
+	json     *jsonCall   // the HTTP request that has made the call, or nil
+}
+
+// newSender returns the sender of a call, or nil if its client has gone.
+func (s *server) newSender(ctx context.Context, method string) *sender {
+	conn, json := s.port.connOf(ctx)
+	if conn == nil {
+		return nil
+	}
+	weight := 1
+	if json != nil {
+		weight = jsonWeight
+	}
+	return &sender{server: s, conn: conn, method: method, read: conn.reads.NewRead(weight), json: json}
 }
 
 // admit attributes an authenticated call to its user, and applies the limits on clients and calls. The
@@ -67,6 +82,7 @@ func (c *sender) admit(of *services) (err error) {
 
 // end counts the end of a call.
 func (c *sender) end() {
+	c.read.End()
 	c.conn.endCall()
 	c.conn.memory.Release(c.reserved)
 }
@@ -196,9 +212,13 @@ func (c *sender) noteAnswer(answer any) {
 // countedStream counts each message of a client as a request.
 type countedStream struct {
 	grpc.ServerStream
+	ctx     context.Context
 	sender  *sender
 	hasRead *atomic.Bool // set once a message has been received
 }
+
+// Context implements grpc.ServerStream.
+func (s countedStream) Context() context.Context { return s.ctx }
 
 // RecvMsg implements grpc.ServerStream.
 func (s countedStream) RecvMsg(m any) error {
@@ -212,9 +232,12 @@ func (s countedStream) RecvMsg(m any) error {
 
 // SendMsg implements grpc.ServerStream.
 func (s countedStream) SendMsg(m any) error {
-	s.sender.noteAnswer(m)
-	s.sender.answer = m
-	return s.ServerStream.SendMsg(s.sender)
+	encoded, err := s.sender.encode(m)
+	if err != nil {
+		return err
+	}
+	defer s.sender.read.AwaitClient().Release()
+	return s.ServerStream.SendMsg(encoded)
 }
 
 // clientWatches implements the Watch service for one stream, and attributes the stream's watches to its

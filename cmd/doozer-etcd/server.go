@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	_ "google.golang.org/grpc/encoding/gzip"
+	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/test/bufconn"
@@ -125,6 +126,8 @@ type server struct {
 	holders *leaseHolders // tracks the clients' leases for the load report; nil in a standalone gateway
 	bodies  bodyBudget
 	writes  openWrites
+	codec   encodedCodec
+	serving serving
 	conns   *protocolListener
 	http    *http.Server
 	calls   *bufconn.Listener // the gRPC server's in-memory listener for JSON API calls
@@ -176,6 +179,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 		port:   port,
 		audit:  trail,
 		bodies: bodyBudget{limit: fitMemory(bodyMemory)},
+		codec:  newEncodedCodec(),
 		opt:    opt,
 		log:    log,
 		conns:  splitProtocols(port, cfg, noteCertificate, trail),
@@ -184,6 +188,7 @@ func newServer(ctx context.Context, l net.Listener, opt *options, log *slog.Logg
 	}
 
 	s.reason.Store(&errStarting)
+	s.serving.grpc, s.serving.watchdog.Memory = health.NewServer(), s.memory
 	s.dismissed, s.dismissWaiters = context.WithCancel(context.Background())
 	// The end of ctx aborts only the start. A running server still answers calls during its shutdown, and
 	// needs its background tasks and the users' connections for them.
@@ -271,7 +276,7 @@ func (s *server) open(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	s.majority = newMajority(ctx, s.keys.Client, &s.times)
+	s.majority = newMajority(ctx, s.keys.Client, &s.times, s.serving.noteProbe)
 	if s.opt.parent != nil && s.opt.advertise == "" {
 		s.siblings = newSiblings(s.keys.Client, s.opt.clientConfig(nil), s.names)
 	}
@@ -289,7 +294,7 @@ func (s *server) open(ctx context.Context) error {
 // newGRPCServer returns a gRPC server with all services.
 func (s *server) newGRPCServer() *grpc.Server {
 	g := grpc.NewServer(
-		grpc.ForceServerCodecV2(newChargingCodec()),
+		grpc.ForceServerCodecV2(s.codec),
 		grpc.MaxRecvMsgSize(keyspace.MaxRequest),
 		grpc.StaticConnWindowSize(connWindow),
 		grpc.StaticStreamWindowSize(keyspace.MaxRequest),

@@ -19,15 +19,14 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
-	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 )
 
 // services are etcd's services for clients with the same permissions. They share one connection to the
@@ -53,11 +52,8 @@ func (s *server) newServices(u keyspace.User) *services {
 	keys, kv, leases, watches := forKeys.Store, forKeys.KV, forKeys.Leases, forKeys.Watches
 
 	of := &services{
-		byName: make(map[string]any), client: u.Client, watches: watches, etcd: clientv3.NewCtxClient(context.Background()),
+		byName: make(map[string]any), client: u.Client, watches: watches, etcd: newWaitersClient(forKeys),
 	}
-	of.etcd.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(kv), of.etcd)
-	of.etcd.Lease = clientv3.NewLeaseFromLeaseClient(adapter.LeaseServerToLeaseClient(leases), of.etcd, time.Second)
-	of.etcd.Watcher = clientv3.NewWatchFromWatchClient(adapter.WatchServerToWatchClient(watches), of.etcd)
 
 	pb.RegisterKVServer(of, kv)
 	pb.RegisterWatchServer(of, watches)
@@ -70,8 +66,8 @@ func (s *server) newServices(u keyspace.User) *services {
 	// Go client.
 	waiting := waiters{of.etcd, s.dismissed}
 	v3lockpb.RegisterLockServer(of, lockServer{v3lock.NewLockServer(of.etcd), waiting})
-	v3electionpb.RegisterElectionServer(of, electionServer{v3election.NewElectionServer(of.etcd), waiting})
-	grpc_health_v1.RegisterHealthServer(of, health.NewServer())
+	v3electionpb.RegisterElectionServer(of, electionServer{v3election.NewElectionServer(of.etcd), waiting, watches})
+	grpc_health_v1.RegisterHealthServer(of, s.serving.grpc)
 	return of
 }
 
@@ -97,19 +93,15 @@ func (s *server) register(g *grpc.Server, d *grpc.ServiceDesc) {
 			err = s.call(ctx, name, func(of *services, from *sender) (err error) {
 				endWrite := func() {}
 				defer func() { endWrite() }()
-				answer, err = m.Handler(of.byName[d.ServiceName], ctx, func(request any) (err error) {
+				answer, err = m.Handler(of.byName[d.ServiceName], reads.With(ctx, from.read), func(request any) (err error) {
 					from.request = request
 					if err = decode(request); err == nil {
-						err = from.awaitReader(ctx)
-					}
-					if err == nil {
 						endWrite, err = s.writes.begin(ctx, from)
 					}
 					return err
 				}, wrap)
 				if err == nil {
-					from.noteAnswer(answer)
-					from.answer, answer = answer, from // see chargingCodec
+					answer, err = from.encode(answer)
 				}
 				return err
 			})
@@ -127,7 +119,7 @@ func (s *server) register(g *grpc.Server, d *grpc.ServiceDesc) {
 				if service == of.watches {
 					service = clientWatches{of.watches, from}
 				}
-				return s.majority.answer(service, countedStream{stream, from, &hasRead}, m.Handler)
+				return s.majority.answer(service, countedStream{stream, reads.With(stream.Context(), from.read), from, &hasRead}, m.Handler)
 			})
 			if name == pb.Watch_Watch_FullMethodName && needsLogin(err) && !hasRead.Load() {
 				return s.refuseWatches(stream, err)
@@ -143,8 +135,8 @@ func (s *server) register(g *grpc.Server, d *grpc.ServiceDesc) {
 // services. It updates the metrics and the audit log, and returns the error in the form that etcd's
 // clients expect.
 func (s *server) call(ctx context.Context, name string, answer func(*services, *sender) error) error {
-	from := &sender{server: s, conn: s.port.connOf(ctx), method: name}
-	if from.conn == nil {
+	from := s.newSender(ctx, name)
+	if from == nil {
 		return rpctypes.ErrGRPCCanceled
 	}
 	of, done, err := s.servicesFor(ctx, name, from.conn.certified)
@@ -188,15 +180,15 @@ func needsLogin(err error) bool {
 // refuseWatches refuses each watch of a stream, as etcd does. Some clients take a failed stream for
 // a lost connection, and retry silently with the same token.
 func (s *server) refuseWatches(stream grpc.ServerStream, why error) error {
-	conn := s.port.connOf(stream.Context())
-	if conn == nil {
+	from := s.newSender(stream.Context(), "")
+	if from == nil {
 		return why
 	}
-	defer conn.endCall()
-	if conn.beginCall() != nil {
+	defer from.end()
+	if from.conn.beginCall() != nil {
 		return why
 	}
-	return s.keys.RefuseWatches(countedStream{stream, &sender{server: s, conn: conn}, new(atomic.Bool)}, why)
+	return s.keys.RefuseWatches(countedStream{stream, stream.Context(), from, new(atomic.Bool)}, why)
 }
 
 // answerUnknown answers calls of services that are not registered. Clients can make up any name, so

@@ -34,6 +34,7 @@ func (s *server) shutdown(within time.Duration) {
 	// Both protocols turn their clients away at the same time. A watch keeps its protocol busy until the
 	// end, and the other protocol's clients would meanwhile begin calls that stop then aborts.
 	s.isStopping.Store(true)
+	s.serving.grpc.Shutdown()
 	s.conns.stopAccepting()
 	wait.Sleep(ctx, lastRequestWithin)
 	var draining sync.WaitGroup

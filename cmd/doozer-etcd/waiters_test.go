@@ -67,8 +67,8 @@ func TestShutdownMovesWaitersToAnotherGateway(t *testing.T) {
 	}
 }
 
-// The locks and elections of a gateway share one watch stream, which has no buffers. When waiters give up
-// together, etcd's client sends their cancellations without reading an answer.
+// When many watches end together, etcd's client sends their cancellations without reading an answer, and can send each
+// one twice. The stream of this test has no buffers.
 func TestWatchStreamTakesCancellationsWhileItsClientDoesNotRead(t *testing.T) {
 	t.Parallel()
 	const watches = 300
@@ -85,7 +85,9 @@ func TestWatchStreamTakesCancellationsWhileItsClientDoesNotRead(t *testing.T) {
 
 	for id := range int64(watches) {
 		cancel := &pb.WatchCancelRequest{WatchId: id + 1}
-		assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}}))
+		for range 2 {
+			assert.Equal(t, nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: cancel}}))
+		}
 	}
 	for id := range int64(watches) {
 		answer, err := stream.Recv()

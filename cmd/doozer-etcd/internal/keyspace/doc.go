@@ -30,12 +30,17 @@
 // of that comparison. See proposal and Store.Execute. The answers to reads come from the state before
 // that revision: see evaluation. A call makes its reads together, in one round trip: see read_ahead.go.
 //
+// # Memory
+//
+// A response is built in a function that can be repeated, because a read that finds no memory drops its keys
+// and waits for its turn: see package reads.
+//
 // # Watches
 //
 // A single watch on the cluster, the feed, serves the watches of all clients of one user, and buffers
 // the latest changes. A client's watch is live if the feed queues each new change for it, and behind
 // while it catches up: see watch. The goroutine that receives the requests of a stream never sends: see
-// watch_requests.go.
+// watch_requests.go. Locks and elections share no stream: see [WatchServer.Follow].
 //
 // # Leases
 //

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -40,6 +41,9 @@ func PastError(err error) error {
 // GRPCError returns the error that etcd's clients expect for an error of the cluster. It returns
 // errors of gRPC unchanged.
 func GRPCError(err error) error {
+	if errors.Is(err, reads.ErrTooLarge) { // without the context that the client library adds
+		return reads.ErrTooLarge
+	}
 	if _, ok := status.FromError(err); ok {
 		return err
 	}

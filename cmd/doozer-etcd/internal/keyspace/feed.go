@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -36,8 +36,11 @@ const (
 type feed struct {
 	keys   *Store
 	memory *FeedMemory
-	// older limits how many watches read past changes from the cluster at once: see FeedMemory.runCount.
-	older *semaphore.Weighted
+
+	// These fields show a Watchdog the feed's progress.
+	batches  atomic.Int64 // how often events have arrived
+	isAdding atomic.Bool  // the feed is passing events on
+	reached  atomic.Int64 // a copy of rev
 
 	// prepare, if not nil, is called each time before the feed reads the revision from which it follows
 	// the cluster.
@@ -74,11 +77,6 @@ type feedRun struct {
 	replaced bool
 }
 
-// maxOlder is the approximate limit, over all feeds, on watches that read past changes from the cluster
-// at the same time. Further watches wait. Each reading watch holds a response in memory until its client
-// has received it.
-const maxOlder = 64
-
 // change is the change of one key.
 type change struct {
 	key    string
@@ -94,7 +92,6 @@ func newFeed(keys *Store, memory *FeedMemory) *feed {
 		memory: memory,
 		index:  watchIndex{keys: watchSets{}, prefixes: watchSets{}},
 		asking: make(map[*watchStream]struct{}),
-		older:  semaphore.NewWeighted(maxOlder),
 	}
 }
 
@@ -216,12 +213,15 @@ func (f *feed) follow(ctx context.Context, run *feedRun) error {
 		if batch, err = changes.NextBatch(part); err != nil {
 			return err
 		}
+		f.batches.Add(1)
 		complete := completeEvents(batch, len(part))
 		if complete == 0 {
 			part = batch
 			continue
 		}
+		f.isAdding.Store(true)
 		f.add(ctx, batch[:complete])
+		f.isAdding.Store(false)
 		part = append(batch[:0], batch[complete:]...)
 		clear(batch[len(part):]) // let the garbage collector free the processed values
 	}
@@ -256,6 +256,7 @@ func (f *feed) begin(ctx context.Context, run *feedRun, is client.State) bool {
 	})
 	f.dropAll()
 	f.floor, f.began, f.rev, run.replaced = is.Changed, is.Rev, is.Changed, false
+	f.reached.Store(f.rev)
 	run.announce(nil)
 	return true
 }
@@ -302,6 +303,7 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 			f.rev = ev.Rev
 		}
 	}
+	f.reached.Store(f.rev)
 
 	for _, c := range changes {
 		n := f.first + int64(len(f.changes))
@@ -400,13 +402,16 @@ func (m *FeedMemory) end(run *feedRun) {
 	delete(m.runs, run)
 }
 
+// feeds returns the running feeds.
+func (m *FeedMemory) feeds() []*feed {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.runs))
+}
+
 // eachFeed calls do for each running feed, with the feed's mutex held.
 func (m *FeedMemory) eachFeed(do func(*feed)) {
-	m.mu.Lock()
-	feeds := slices.Collect(maps.Values(m.runs))
-	m.mu.Unlock()
-
-	for _, f := range feeds {
+	for _, f := range m.feeds() {
 		f.mu.Lock()
 		do(f)
 		f.mu.Unlock()
@@ -415,14 +420,10 @@ func (m *FeedMemory) eachFeed(do func(*feed)) {
 
 // share returns how many bytes of changes each running feed may buffer: an equal part of the total
 // budget.
-func (m *FeedMemory) share() int { return m.most / m.runCount() }
-
-// runCount returns the number of running feeds, but at least 1. A watch acquires the semaphore
-// feed.older with this weight, which divides the limit maxOlder equally among the feeds.
-func (m *FeedMemory) runCount() int {
+func (m *FeedMemory) share() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return max(len(m.runs), 1)
+	return m.most / max(len(m.runs), 1)
 }
 
 // Used returns the total size in bytes of the changes that are buffered for watches.

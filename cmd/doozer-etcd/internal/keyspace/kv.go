@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 )
 
 // kvServer implements etcd's KV service.
@@ -24,13 +25,15 @@ func (s *kvServer) Range(ctx context.Context, q *pb.RangeRequest) (*pb.RangeResp
 	if err := checkRange(q); err != nil {
 		return nil, err
 	}
-	v := s.viewFor(ctx, q)
-	answer, err := (&evaluation{before: v}).doRange(q)
-	if err != nil {
-		return nil, err
-	}
-	answer.Header = v.Header(answer.Header.Revision)
-	return answer, nil
+	return build(ctx, func() (*pb.RangeResponse, error) {
+		v := s.viewFor(ctx, q)
+		answer, err := (&evaluation{before: v}).doRange(q)
+		if err != nil {
+			return nil, err
+		}
+		answer.Header = v.Header(answer.Header.Revision)
+		return answer, nil
+	})
 }
 
 // viewFor returns the view from which a request reads.
@@ -151,15 +154,11 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 	for range maxAttempts {
 		p := newProposal(s.Dir, q, expected)
 		if !p.writes {
-			e := &evaluation{before: s.Latest(ctx), outcomes: expected}
-			if err := e.compare(q); err != nil {
-				return nil, err
-			}
-			answer, err := e.answer(q)
-			if err != nil || !e.hasChanges() {
+			answer, changes, err := s.evaluate(ctx, q, expected)
+			if changes == nil {
 				return answer, err
 			}
-			p = e.newProposal()
+			p = changes
 		}
 		if p.Len() > client.MostSteps {
 			return nil, status.Errorf(codes.InvalidArgument,
@@ -192,13 +191,40 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 
 		if at, ok := client.FailedAt(err); ok && expected.onlyReads(q) {
 			// Answer from the revision at which the comparison failed.
-			e := &evaluation{before: s.asOf(ctx, at), outcomes: expected}
-			return e.answer(q)
+			return s.answerFrom(ctx, at, 0, q, expected)
 		}
 	}
 
 	return nil, status.Errorf(codes.Unavailable,
 		"other clients changed the keys of this request %d times before it could be applied: try again", maxAttempts)
+}
+
+// evaluate evaluates a transaction at the latest revision, and stores its comparisons' results in o. It returns the
+// response if the transaction changes nothing, and otherwise the proposal for its changes.
+func (s *Store) evaluate(ctx context.Context, q *pb.TxnRequest, o outcomes) (answer *pb.TxnResponse, p *proposal, err error) {
+	answer, err = build(ctx, func() (*pb.TxnResponse, error) {
+		reads.Of(ctx).LimitRanges()
+		e := &evaluation{before: s.Latest(ctx), outcomes: o}
+		if err := e.compare(q); err != nil {
+			return nil, err
+		}
+		answer, err := e.answer(q)
+		if err != nil || !e.hasChanges() {
+			return answer, err
+		}
+		p = e.newProposal()
+		return nil, nil
+	})
+	return answer, p, err
+}
+
+// answerFrom builds the response to a transaction from the keys at revision before. committed is the revision of the
+// transaction, or 0.
+func (s *Store) answerFrom(ctx context.Context, before, committed int64, q *pb.TxnRequest, o outcomes) (*pb.TxnResponse, error) {
+	return build(ctx, func() (*pb.TxnResponse, error) {
+		reads.Of(ctx).LimitRanges()
+		return (&evaluation{before: s.asOf(ctx, before), rev: committed, outcomes: o}).answer(q)
+	})
 }
 
 // answerApplied builds the response to a transaction that was committed at revision rev. It runs after
@@ -207,7 +233,7 @@ func (s *Store) answerApplied(ctx context.Context, rev int64, q *pb.TxnRequest, 
 ) (answer *pb.TxnResponse, err error) {
 	const applied = "the request was applied at revision %d, but the data for its response cannot be read"
 	err = readAfter(ctx, applied, rev, func() (err error) {
-		answer, err = (&evaluation{before: s.asOf(ctx, rev-1), rev: rev, outcomes: o}).answer(q)
+		answer, err = s.answerFrom(ctx, rev-1, rev, q, o)
 		return PastError(err)
 	})
 	return answer, err

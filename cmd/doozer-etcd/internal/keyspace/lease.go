@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/proto"
@@ -107,6 +108,9 @@ const leaseLabel = "lease of etcd's API"
 func (v *View) EachLease(prefix string, found func(id int64, text string)) error {
 	for f, err := range v.Client.Walk(v.ctx, prefix+"*", v.Opts...) {
 		if err != nil {
+			return err
+		}
+		if err := reads.Of(v.ctx).Keep(1, 0); err != nil {
 			return err
 		}
 		if id, ok := v.Dir.leaseOf(path.Base(f.Path)); ok {
@@ -217,16 +221,16 @@ func (s *Store) renew(ctx context.Context, id int64) (*pb.LeaseKeepAliveResponse
 }
 
 // LeaseTimeToLive implements pb.LeaseServer.
-func (s *LeaseServer) LeaseTimeToLive(
-	ctx context.Context,
-	q *pb.LeaseTimeToLiveRequest,
-) (*pb.LeaseTimeToLiveResponse, error) {
-	v := s.Latest(ctx)
-	reads := []client.Read{{Path: s.Dir.SessionFile(q.ID)}, s.Dir.stateRead(), {Path: s.Dir.ttlFile(q.ID)}, {Path: ctl.ID}}
+func (s *LeaseServer) LeaseTimeToLive(ctx context.Context, q *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+	return build(ctx, func() (*pb.LeaseTimeToLiveResponse, error) { return s.describeLease(s.Latest(ctx), q) })
+}
+
+func (s *LeaseServer) describeLease(v *View, q *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
+	wanted := []client.Read{{Path: s.Dir.SessionFile(q.ID)}, s.Dir.stateRead(), {Path: s.Dir.ttlFile(q.ID)}, {Path: ctl.ID}}
 	if q.Keys {
-		reads = append(reads, s.Dir.linksRead(q.ID))
+		wanted = append(wanted, s.Dir.linksRead(q.ID))
 	}
-	v.readAhead(reads...)
+	v.readAhead(wanted...)
 	session, err := v.file(s.Dir.SessionFile(q.ID))
 	if err != nil {
 		return nil, err
@@ -294,7 +298,10 @@ func (s *LeaseServer) timeLeft(session, cluster *client.File, lifetime time.Dura
 
 // LeaseLeases implements pb.LeaseServer.
 func (s *LeaseServer) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
-	v := s.Latest(ctx)
+	return build(ctx, func() (*pb.LeaseLeasesResponse, error) { return s.listLeases(s.Latest(ctx)) })
+}
+
+func (s *LeaseServer) listLeases(v *View) (*pb.LeaseLeasesResponse, error) {
 	is, err := v.State()
 	if err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func (g *leaseGuard) checkAttach(ctx context.Context, id int64) error {
 		return nil
 	}
 
-	links, err := g.all.keysOf(v, id, math.MaxInt)
+	links, err := build(ctx, func() ([]client.File, error) { return g.all.keysOf(g.all.Latest(ctx), id, math.MaxInt) })
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"cmp"
+	"errors"
 	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 )
 
 // RangeStream reads a range in pages of about pageBytes at most. If a page reaches that size, the files
@@ -80,7 +82,13 @@ func (v *View) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeRespo
 	for found, keys := int64(0), firstPageKeys; ; {
 		search.Limit = int(min(int64(keys), wanted-found))
 		search.Count = seen == 0 && (q.Limit > 0 || v.hasRules)
-		page, err := v.Client.Search(v.ctx, search, v.Opts...)
+		page, err := build(v.ctx, func() (*client.Page, error) {
+			page, err := v.Client.Search(v.ctx, search, v.Opts...)
+			if errors.Is(err, reads.ErrNoRoom) {
+				reads.Of(v.ctx).Expect(search.Limit, search.MaxBytes)
+			}
+			return page, err
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -110,11 +118,7 @@ func (v *View) sendPages(q *pb.RangeRequest, stream rangeStream) (*pb.RangeRespo
 
 // nextPageKeys returns how many keys to ask for after a page that is not empty.
 func nextPageKeys(page []client.File) int {
-	size := 0
-	for i := range page {
-		size += len(page[i].Path) + len(page[i].Value)
-	}
-	return max(1, min(maxPageKeys, pageBytes/2/(size/len(page))))
+	return max(1, min(maxPageKeys, pageBytes/2/(bytesOf(page)/len(page))))
 }
 
 // sendInParts splits an answer, because clients refuse messages above 4 MiB.

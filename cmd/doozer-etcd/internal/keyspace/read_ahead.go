@@ -1,9 +1,12 @@
 package keyspace
 
 import (
+	"errors"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 )
 
 // A round trip to the node costs far more than a read. So a call that needs several reads names them
@@ -14,30 +17,68 @@ import (
 func (v *View) fetch(rd client.Read) (client.Page, error) {
 	result := v.ahead[rd]
 	if result == nil {
-		result = &v.Client.ReadAll(v.ctx, []client.Read{rd}, v.Opts...)[0]
+		result = &fetched{ReadResult: v.Client.ReadAll(v.ctx, []client.Read{rd}, v.Opts...)[0]}
 	}
-	if result.Err == nil {
-		v.Choose(client.State{Rev: result.Rev})
+	if errors.Is(result.Err, reads.ErrNoRoom) {
+		v.estimate(rd.Search)
 	}
-	return result.Page, result.Err
+	if result.Err != nil {
+		return client.Page{}, result.Err
+	}
+	// A search has charged its files as they arrived. Each further use is another copy in the response.
+	if rd.Path != "" || result.isUsed {
+		if err := reads.Of(v.ctx).Keep(len(result.Files), bytesOf(result.Files)); err != nil {
+			return client.Page{}, err
+		}
+	}
+	result.isUsed = true
+	v.Choose(client.State{Rev: result.Rev})
+	return result.Page, nil
 }
 
-// readAhead makes reads in one round trip, and keeps their results and errors for fetch. It changes reads.
-func (v *View) readAhead(reads ...client.Read) {
-	if len(reads) < 2 || v.empty {
+// fetched is the result of a read.
+type fetched struct {
+	client.ReadResult
+	isUsed bool // fetch has returned it
+}
+
+func bytesOf(files []client.File) (bytes int) {
+	for i := range files {
+		bytes += len(files[i].Path) + len(files[i].Value)
+	}
+	return bytes
+}
+
+// estimate counts the files of a search that has found no room, so that its next attempt waits for enough memory.
+func (v *View) estimate(search client.Search) {
+	limit := search.Limit
+	search.NoFiles, search.Count, search.Limit = true, true, 0
+	page, err := v.Client.Search(v.ctx, search, v.Opts...)
+	if err != nil {
+		return // The next attempt reports the error.
+	}
+	if limit > 0 {
+		page.Count = min(page.Count, limit)
+	}
+	reads.Of(v.ctx).Expect(page.Count, search.MaxBytes)
+}
+
+// readAhead makes reads in one round trip, and keeps their results and errors for fetch. It changes wanted.
+func (v *View) readAhead(wanted ...client.Read) {
+	if len(wanted) < 2 || v.empty {
 		return
 	}
 	if v.ahead == nil {
-		v.ahead = make(map[client.Read]*client.ReadResult, len(reads))
+		v.ahead = make(map[client.Read]*fetched, len(wanted))
 	}
-	results, missing := make([]client.ReadResult, len(reads)), reads[:0]
-	for _, rd := range reads {
+	results, missing := make([]fetched, len(wanted)), wanted[:0]
+	for _, rd := range wanted {
 		if v.ahead[rd] == nil {
 			v.ahead[rd], missing = &results[len(missing)], append(missing, rd)
 		}
 	}
 	for i, result := range v.Client.ReadAll(v.ctx, missing, v.Opts...) {
-		if results[i] = result; result.Err == nil && missing[i].At == 0 {
+		if results[i].ReadResult = result; result.Err == nil && missing[i].At == 0 {
 			v.Choose(client.State{Rev: result.Rev})
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/ctl"
 )
 
@@ -164,7 +165,7 @@ type View struct {
 	// a store that never had a key, but it does not exist in the nodes' history.
 	empty bool
 
-	ahead map[client.Read]*client.ReadResult // the results of readAhead
+	ahead map[client.Read]*fetched // the results of readAhead
 }
 
 // Latest returns a view of the latest revision.
@@ -190,6 +191,12 @@ func (s *Store) asOf(ctx context.Context, rev int64) *View {
 	v := s.Latest(ctx)
 	v.Choose(client.State{Rev: rev})
 	return v
+}
+
+// build builds the response of a call within the limit on memory: see reads.Build. Each attempt needs a new View, so
+// that a call that waits keeps no keys.
+func build[T any](ctx context.Context, attempt func() (T, error)) (T, error) {
+	return reads.Build(ctx, reads.Of(ctx), attempt)
 }
 
 // Choose records the state that a read has returned. The first call pins the view to is.Rev. Pass
@@ -229,6 +236,7 @@ func (s *Store) LatestHeader(ctx context.Context) (*pb.ResponseHeader, error) {
 // Part selects what a read of a range returns.
 type Part struct {
 	Limit    int64 // the maximum number of keys; 0 means all
+	MaxBytes int   // stop after values of so many bytes; 0 means no limit
 	last     bool  // read the end of the range; the result may then exceed Limit
 	noValues bool
 	NoKeys   bool // only count the keys
@@ -291,7 +299,7 @@ func (s *Store) keysRead(r Range, want Part) client.Read {
 	search := s.searchOf(r)
 	search.Limit, search.Count = int(want.Limit), want.NoKeys || want.Limit > 0
 	search.Count = search.Count || want.noValues // so the client allocates a long list once
-	search.NoValues, search.NoFiles = want.noValues, want.NoKeys
+	search.NoValues, search.NoFiles, search.MaxBytes = want.noValues, want.NoKeys, want.MaxBytes
 	return client.Read{Search: search}
 }
 
@@ -409,7 +417,7 @@ func (v *View) pastFor(rev int64, r Range, want Part) (*View, error) {
 	v.readAhead(v.visibleRead(compactedName), v.Dir.stateRead(), keysThen)
 	past, err := v.Past(rev)
 	if err == nil && past != v {
-		past.ahead = map[client.Read]*client.ReadResult{keys: v.ahead[keysThen]}
+		past.ahead = map[client.Read]*fetched{keys: v.ahead[keysThen]}
 	}
 	return past, err
 }

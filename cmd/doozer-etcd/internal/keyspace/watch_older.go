@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/lineage"
 	"github.com/ha/doozer/internal/sys/wait"
@@ -30,12 +31,6 @@ func (f *feed) needsCluster(next int64) bool {
 // Then the watch continues from the buffer.
 func (w *watch) readOlder() {
 	f := w.feed
-	weight := int64(min(f.memory.runCount(), maxOlder))
-	if f.older.Acquire(w.ctx, weight) != nil {
-		return
-	}
-
-	defer f.older.Release(weight)
 	f.mu.Lock()
 	next, floor, until := w.next, f.floor, max(f.rev, f.began)
 	// If next > floor, the feed has buffered every change that the watch needs. Only the revisions up to
@@ -73,17 +68,36 @@ func (w *watch) readOlder() {
 // revision after which the gateway has buffered all changes.
 func (w *watch) sendOlder(from, floor, to int64) error {
 	for {
-		next, err := w.sendPast(from, to)
-		if next <= NoChange+1 && errors.Is(err, client.ErrTooLate) {
-			next, err = w.sendFromFirstKey(next, to, err)
-		}
-		if next == from && errors.Is(err, client.ErrTooLate) {
-			err = w.sendByKeys(from, floor, err)
-		}
-		if from = next; !IsTemporary(err) || w.ended.Load() || !wait.Sleep(w.ctx, feedRetry) {
+		err := w.admitOlder(func(read *reads.Read) error {
+			next, err := w.sendPast(read, from, to)
+			if next <= NoChange+1 && errors.Is(err, client.ErrTooLate) {
+				next, err = w.sendFromFirstKey(read, next, to, err)
+			}
+			if next == from && errors.Is(err, client.ErrTooLate) {
+				err = w.sendByKeys(read, from, floor, err)
+			}
+			from = next
+			return err
+		})
+		if !IsTemporary(err) || w.ended.Load() || !wait.Sleep(w.ctx, feedRetry) {
 			return err
 		}
 	}
+}
+
+// admitOlder calls send as a read of the stream's client. The waiter of a lock often lacks a change or two, and must
+// not wait behind expensive reads. So one watch of a stream at a time starts at once, as a range does. Further ones
+// take turns, since thousands can fall behind together.
+func (w *watch) admitOlder(send func(*reads.Read) error) error {
+	read := w.call.Part()
+	defer read.End()
+	if w.isCatchingUp.CompareAndSwap(false, true) {
+		defer w.isCatchingUp.Store(false)
+	} else if err := read.AwaitTurn(w.ctx, maxAnswer); err != nil {
+		return err
+	}
+	_, err := reads.Build(w.ctx, read, func() (struct{}, error) { return struct{}{}, send(read) })
+	return err
 }
 
 // sendFromFirstKey sends past changes to a client that has not seen any change. Such a client's
@@ -92,7 +106,7 @@ func (w *watch) sendOlder(from, floor, to int64) error {
 // The cluster has tracked deletions since the file ctl.DeletionMark was created. If no key had changed
 // by then, the history from that revision on has all changes. An empty directory at any other revision
 // is no proof, because keys that were deleted before that file existed leave no trace.
-func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err error) {
+func (w *watch) sendFromFirstKey(read *reads.Read, from, to int64, late error) (next int64, err error) {
 	var then client.State
 	// Read the file that marks the latest deletion with the gateway's permissions, since restricted users
 	// may not read it.
@@ -106,7 +120,7 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 	case then.Changed != NoChange:
 		return from, late
 	}
-	if next, err = w.sendPast(mark.Created, to); next == mark.Created {
+	if next, err = w.sendPast(read, mark.Created, to); next == mark.Created {
 		next = from
 	}
 	return next, err
@@ -115,7 +129,7 @@ func (w *watch) sendFromFirstKey(from, to int64, late error) (next int64, err er
 // sendByKeys derives a watch's missed changes from the current keys, and sends them. The parameter
 // "late" is the error with which reading the history failed. That error is returned if the keys do not
 // determine the changes, or if the user may not read what is needed.
-func (w *watch) sendByKeys(from, floor int64, late error) error {
+func (w *watch) sendByKeys(read *reads.Read, from, floor int64, late error) error {
 	if from != floor && errors.Is(late, client.ErrOtherCluster) {
 		return late
 	}
@@ -126,7 +140,10 @@ func (w *watch) sendByKeys(from, floor int64, late error) error {
 	case !ok:
 		return late
 	}
-	return w.sendChanges(changes)
+	if err := read.Keep(len(changes), costOf(changes)); err != nil {
+		return err
+	}
+	return w.sendChanges(read, changes)
 }
 
 // provenChanges derives a watch's missed changes from the current keys, by changesByKeys. ok is false if
@@ -153,7 +170,7 @@ func (w *watch) provenChanges(v *View, from, floor int64) (changes []*change, ok
 
 // sendPast sends the changes in the revisions [from, to] from the cluster's history. next is the first
 // revision whose changes it has not sent.
-func (w *watch) sendPast(from, to int64) (next int64, err error) {
+func (w *watch) sendPast(read *reads.Read, from, to int64) (next int64, err error) {
 	next = from
 	var changes []*change
 	size := 0
@@ -166,16 +183,21 @@ func (w *watch) sendPast(from, to int64) (next int64, err error) {
 			return next, err
 		}
 		if c := w.Dir.newChange(&ev); c != nil && w.keys.Contains(c.key) && w.wants(c) {
+			// The client library reads up to two responses ahead.
+			if err := read.Keep(1, c.cost+min(c.cost, max(maxAnswer-size, 0))); err != nil {
+				return next, err
+			}
 			changes, size = append(changes, c), size+c.cost
 		}
 		if !ev.More && size > maxAnswer {
-			if err := w.sendChanges(changes); err != nil {
+			if err := w.sendChanges(read, changes); err != nil {
 				return next, err
 			}
+			read.Forget()
 			changes, size, next = nil, 0, ev.Rev+1
 		}
 	}
-	return to + 1, w.sendChanges(changes)
+	return to + 1, w.sendChanges(read, changes)
 }
 
 // NoChange is the revision of an etcd in which no key has ever changed.

@@ -12,7 +12,7 @@ import (
 // client reads. If one goroutine both received and handled the requests, each side could wait for the other
 // without end. So a stream receives its requests into a queue, and another goroutine handles them in order.
 
-// spareRequests is the room for requests other than the cancellation of each watch.
+// spareRequests is the room for requests other than the cancellations of each watch.
 const spareRequests = 128
 
 // watchRequest is a request of a watch stream, or the end of its requests. It keeps nothing of the message
@@ -38,7 +38,8 @@ func watchRequestOf(q *pb.WatchRequest, err error) watchRequest {
 }
 
 // watchRequests is the queue of the requests that a stream has received, and not yet handled. It has room for
-// all that etcd's Go client sends without reading: one creation, and a cancellation for each watch.
+// all that etcd's Go client sends: one creation, and two cancellations for each watch. The second one answers a change
+// that arrives while the watch is closing.
 type watchRequests struct {
 	mu          sync.Mutex
 	changed     sync.Cond
@@ -72,7 +73,7 @@ func receiveRequests(ctx context.Context, stream pb.Watch_WatchServer) *watchReq
 func (r *watchRequests) add(q watchRequest) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.ended == nil && (q.create != nil && r.hasCreation || len(r.queue) >= r.mostWatches+spareRequests) {
+	for r.ended == nil && (q.create != nil && r.hasCreation || len(r.queue) >= 2*r.mostWatches+spareRequests) {
 		r.changed.Wait()
 	}
 	r.queue = append(r.queue, q)
@@ -99,7 +100,7 @@ func (r *watchRequests) next() watchRequest {
 	return q
 }
 
-// makeRoom ensures that the queue has room for the cancellation of so many watches.
+// makeRoom ensures that the queue has room for the cancellations of so many watches.
 func (r *watchRequests) makeRoom(watches int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer-etcd/internal/reads"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/sys/wait"
 )
@@ -39,11 +41,14 @@ type watchStream struct {
 	sender  Watcher
 	ctx     context.Context
 	cancel  context.CancelFunc
-	stream  pb.Watch_WatchServer
+	stream  responseStream
+	call    *reads.Read    // the memory of the stream's responses; nil for no limit
 	wake    chan struct{}  // wakes sendAll when there may be something to send; capacity 1
 	running sync.WaitGroup // counts the goroutines of sendAll and readOlder
 
 	sending wait.Mutex // held during a send, which lasts until the client reads
+
+	isCatchingUp atomic.Bool // a watch reads past changes that has not waited for a turn: see admitOlder
 
 	// Protected by feed.mu.
 	watches map[int64]*watch
@@ -52,6 +57,11 @@ type watchStream struct {
 	// asked is the revision that all watches must reach before the client's progress request is answered.
 	// It is 0 if no request is pending.
 	asked int64
+}
+
+// responseStream takes the responses of a watchStream.
+type responseStream interface {
+	Send(*pb.WatchResponse) error
 }
 
 // Watcher is the client of a stream. It counts the watches, and logs their refusals.
@@ -71,22 +81,32 @@ func (ownWatcher) BeginWatch(int) error                  { return nil }
 func (ownWatcher) EndWatch(int)                          {}
 func (ownWatcher) NoteError(context.Context, any, error) {}
 
-// Watch serves one of the gateway's internal watch streams, to which no limits apply.
+// Watch implements pb.WatchServer, without a limit on the watches.
 func (s *WatchServer) Watch(stream pb.Watch_WatchServer) error {
 	return s.ServeStream(stream, ownWatcher{})
 }
 
+// newStream returns a stream without watches. The caller must let it join the feed, and call close.
+func (s *WatchServer) newStream(ctx context.Context, stream responseStream, from Watcher) *watchStream {
+	ws := &watchStream{
+		WatchServer: s, sender: from, stream: stream, call: reads.Of(ctx),
+		wake: make(chan struct{}, 1), watches: make(map[int64]*watch),
+	}
+	ws.ctx, ws.cancel = context.WithCancel(ctx)
+	return ws
+}
+
+func (ws *watchStream) close() {
+	ws.cancel()
+	ws.running.Wait()
+	ws.feed.drop(ws)
+	ws.feed.leave()
+}
+
 // ServeStream serves the watches of a stream until it ends.
 func (s *WatchServer) ServeStream(stream pb.Watch_WatchServer, from Watcher) error {
-	ws := &watchStream{WatchServer: s, stream: stream, wake: make(chan struct{}, 1), watches: make(map[int64]*watch)}
-	ws.sender = from
-	ws.ctx, ws.cancel = context.WithCancel(stream.Context())
-	defer func() {
-		ws.cancel()
-		ws.running.Wait()
-		s.feed.drop(ws)
-		s.feed.leave()
-	}()
+	ws := s.newStream(stream.Context(), stream, from)
+	defer ws.close()
 	if err := s.feed.join(ws.ctx); err != nil {
 		return GRPCError(err)
 	}
@@ -320,14 +340,16 @@ func (ws *watchStream) send(a *pb.WatchResponse, rev int64) error {
 	return ws.stream.Send(a)
 }
 
-// sendChanges sends changes to the client, unless the watch has ended.
-func (w *watch) sendChanges(changes []*change) error {
+// sendChanges sends changes to the client, unless the watch has ended. read pays for the response.
+func (w *watch) sendChanges(read *reads.Read, changes []*change) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	header := w.Header(changes[len(changes)-1].rev)
+	defer read.AwaitClient().Release()
 	w.sending.Lock()
 	defer w.sending.Unlock()
+	defer read.Lend()()
 
 	for _, part := range fragments(w.answer(changes), w.q.Fragment) {
 		if w.ended.Load() {
@@ -402,7 +424,23 @@ func (ws *watchStream) sendNext(w *watch) error {
 	if last != nil {
 		return w.endWith(last)
 	}
-	return w.sendChanges(changes)
+	cost := costOf(changes)
+	if cost <= reads.FreeBytes {
+		return w.sendChanges(nil, changes)
+	}
+	read := ws.call.Part()
+	defer read.End()
+	if err := read.ReserveCopy(ws.ctx, cost); err != nil {
+		return err
+	}
+	return w.sendChanges(read, changes)
+}
+
+func costOf(changes []*change) (bytes int) {
+	for _, c := range changes {
+		bytes += c.cost
+	}
+	return bytes
 }
 
 // reportProgress answers a pending progress request with the feed's latest revision. It sends nothing

@@ -29,6 +29,7 @@ import (
 
 const (
 	snapshotPage  = 1000     // how many keys to read from the cluster at a time
+	pageBytes     = 1 << 20  // the values after which such a page ends early
 	snapshotChunk = 64 << 10 // how many bytes of the snapshot to send in one message
 )
 
@@ -98,8 +99,8 @@ func sendSnapshot(f *os.File, stream pb.Maintenance_SnapshotServer) error {
 func writeDatabase(v *keyspace.View, db *bbolt.DB) error {
 	var keys keyspace.Range
 	changes := make(map[int64]int64) // how many keys of each revision were written so far
-	for more := true; more; {
-		kvs, count, err := v.Read(keys, keyspace.Part{Limit: snapshotPage})
+	for limit, more := int64(snapshotPage), true; more; {
+		kvs, count, err := v.Read(keys, keyspace.Part{Limit: limit, MaxBytes: pageBytes})
 		if err != nil {
 			return err
 		}
@@ -112,7 +113,8 @@ func writeDatabase(v *keyspace.View, db *bbolt.DB) error {
 		if err := addEntries(db, keyBucket, page); err != nil {
 			return err
 		}
-		more = int64(len(kvs)) < count
+		// The node sends up to limit keys, even if the page ends early.
+		more, limit = int64(len(kvs)) < count, min(int64(len(kvs)+len(kvs)/4+1), snapshotPage)
 	}
 
 	var leases []entry

@@ -2,8 +2,12 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"errors"
+	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -12,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,12 +32,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/ha/doozer/cmd/doozer-etcd/internal/keyspace"
 	"github.com/ha/doozer/internal/test/extremes"
 	"github.com/ha/doozer/internal/test/kit/modeltest"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 	"github.com/ha/doozer/internal/test/kit/virtual"
 	"github.com/ha/doozer/internal/text/etcdkey"
+	"github.com/ha/doozer/proto/secure/securetest"
 )
 
 // This file has the generators of etcd's calls for package extremes, whose comment explains the test.
@@ -61,8 +66,7 @@ func generators() map[string]generator {
 	leader := func(s *source) *v3electionpb.LeaderKey {
 		return &v3electionpb.LeaderKey{Name: drawKey(s), Key: drawKey(s), Rev: s.Rev(), Lease: drawLease(s)}
 	}
-	// Virtual time stops while a call waits for a lock or a leader, because etcd's Go client then selects on a
-	// global channel. So does a login that waits for another one with the same password. Unique names avoid both.
+	// Virtual time stops while a login waits for another one with the same password.
 	serial := 0
 	unique := func(name []byte) []byte {
 		serial++
@@ -87,22 +91,19 @@ func generators() map[string]generator {
 		}),
 
 		"Lock/Lock": ordinary(func(s *source) proto.Message {
-			return &v3lockpb.LockRequest{Name: unique(drawKey(s)), Lease: drawLease(s)}
+			return &v3lockpb.LockRequest{Name: drawKey(s), Lease: drawLease(s)}
 		}),
 		"Lock/Unlock": ordinary(func(s *source) proto.Message { return &v3lockpb.UnlockRequest{Key: drawKey(s)} }),
 		"Election/Campaign": ordinary(func(s *source) proto.Message {
-			return &v3electionpb.CampaignRequest{Name: unique(drawKey(s)), Lease: drawLease(s), Value: s.Value()}
+			return &v3electionpb.CampaignRequest{Name: drawKey(s), Lease: drawLease(s), Value: s.Value()}
 		}),
-		// The next two need the name or the key of a won election, which few shapes have.
+		// The next three need the name or the key of a won election, which few shapes have.
 		"Election/Proclaim": {extremes.Refused, func(s *source) proto.Message {
 			return &v3electionpb.ProclaimRequest{Leader: leader(s), Value: s.Value()}
 		}},
-		"Election/Leader": {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
-		// An accepted Observe always waits, so its requests exceed the limit.
-		"Election/Observe": {extremes.Refused, func(*source) proto.Message {
-			return &v3electionpb.LeaderRequest{Name: make([]byte, keyspace.MaxRequest)}
-		}},
-		"Election/Resign": ordinary(func(s *source) proto.Message { return &v3electionpb.ResignRequest{Leader: leader(s)} }),
+		"Election/Leader":  {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
+		"Election/Observe": {extremes.Refused, func(s *source) proto.Message { return &v3electionpb.LeaderRequest{Name: drawKey(s)} }},
+		"Election/Resign":  ordinary(func(s *source) proto.Message { return &v3electionpb.ResignRequest{Leader: leader(s)} }),
 
 		"Maintenance/HashKV": {extremes.Refused, func(s *source) proto.Message { return &pb.HashKVRequest{Revision: s.Rev()} }},
 		"Auth/Authenticate": ordinary(func(s *source) proto.Message {
@@ -234,16 +235,30 @@ func drawWatch(s *source) proto.Message {
 	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: q}}
 }
 
-// extremeCalls starts a gateway in front of a cluster, and returns its calls. It fails the test if one has no
-// generator.
-func extremeCalls(t *testing.T, c *extremes.Cluster) (calls []extremes.Call) {
+// virtualGateway is a gateway in front of the cluster of a seed.
+type virtualGateway struct {
+	*server
+	t    *testing.T
+	addr string
+	tls  *tls.Config // for its clients; nil without TLS
+}
+
+// startVirtualGateway starts a gateway that has the given share of the memory.
+func startVirtualGateway(t *testing.T, c *extremes.Cluster, memory int, hasTLS bool) *virtualGateway {
 	l, err := virtual.Network(t).Listen("127.0.0.1:0")
 	assert.Equal(t, nil, err)
 	opt := &options{
 		cluster: "doozer:?ca=" + c.Nodes[0].Addr + "&sk=" + extremes.AdminSecret, dir: extremes.Dir,
 		usersOnly: true, maxOps: mostOps, dial: virtual.Dialer(t),
 	}
-	before := debug.SetMemoryLimit(gatewayMemory) // as a node does for its gateway
+	g := &virtualGateway{t: t, addr: l.Addr().String()}
+	if hasTLS {
+		ca := securetest.New(t, "ca")
+		opt.server = serverFilesOf(ca.Node(t), "")
+		g.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
+		g.tls.RootCAs.AppendCertsFromPEM(readFile(t, ca.File()))
+	}
+	before := debug.SetMemoryLimit(int64(memory)) // as a node does for its gateway
 	s, err := newServer(t.Context(), l, opt, slog.New(slog.DiscardHandler))
 	debug.SetMemoryLimit(before)
 	assert.Equal(t, nil, err)
@@ -255,9 +270,66 @@ func extremeCalls(t *testing.T, c *extremes.Cluster) (calls []extremes.Call) {
 		time.Sleep(time.Second) // the open calls end
 		s.logins.endUnused(time.Now().Add(time.Hour))
 	})
-	c.OtherMemory = gatewayMemory + gatewayLoad
+	g.server, c.OtherMemory = s, memory+gatewayLoad
+	return g
+}
 
-	token := logInWithLease(t, l.Addr().String())
+// dial connects to the gateway. If window is not 0, the network buffers only so many bytes for the client.
+func (g *virtualGateway) dial(window int) (net.Conn, error) {
+	nc, err := virtual.Network(g.t).Dial(g.t.Context(), g.addr)
+	if err == nil && window > 0 {
+		err = nc.(interface{ SetReadBuffer(int) error }).SetReadBuffer(window)
+	}
+	if err != nil || g.tls == nil {
+		return nc, err
+	}
+	conn := abruptTLS{tls.Client(nc, g.tls)}
+	if err := conn.HandshakeContext(g.t.Context()); err != nil {
+		return nil, errors.Join(err, nc.Close())
+	}
+	return conn, nil
+}
+
+// abruptTLS closes without an alert, which would wait for a gateway that does not read.
+type abruptTLS struct{ *tls.Conn }
+
+func (c abruptTLS) Close() error { return c.NetConn().Close() }
+
+// virtualUser is a client of gRPC that has logged in.
+type virtualUser struct {
+	*grpc.ClientConn
+	token string
+	ctx   context.Context // has the token
+	dials atomic.Int64
+}
+
+func (g *virtualGateway) logIn(name string) *virtualUser {
+	u := new(virtualUser)
+	var err error
+	u.ClientConn, err = grpc.NewClient("passthrough:"+g.addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+			u.dials.Add(1)
+			return g.dial(0)
+		}))
+	assert.Equal(g.t, nil, err)
+	g.t.Cleanup(func() { u.Close() })
+	login, err := pb.NewAuthClient(u).Authenticate(g.t.Context(), &pb.AuthenticateRequest{Name: name, Password: extremes.Secret})
+	assert.Equal(g.t, nil, err)
+	u.token, u.ctx = login.Token, metadata.AppendToOutgoingContext(g.t.Context(), "token", login.Token)
+	return u
+}
+
+func (u *virtualUser) grant(id int64) error {
+	_, err := pb.NewLeaseClient(u).LeaseGrant(u.ctx, &pb.LeaseGrantRequest{ID: id, TTL: 3600})
+	return err
+}
+
+// extremeCalls starts a gateway in front of a cluster, and returns its calls. It fails the test if one has no
+// generator.
+func extremeCalls(t *testing.T, c *extremes.Cluster) (calls []extremes.Call) {
+	s := startVirtualGateway(t, c, gatewayMemory, false)
+	user := s.logIn(extremes.User)
+	assert.Equal(t, nil, errors.Join(user.grant(grantedLease), user.Close()))
 
 	all := generators()
 	add := func(service, method string, isStream bool) {
@@ -267,11 +339,11 @@ func extremeCalls(t *testing.T, c *extremes.Cluster) (calls []extremes.Call) {
 			t.Fatalf("the call %s needs a row in generators", name)
 		}
 		calls = append(calls, extremes.Call{Name: name, Kind: g.kind, Dial: func(answers *extremes.Answers) (extremes.Conn, error) {
-			nc, err := c.Dial(l.Addr().String())
+			nc, err := s.dial(0)
 			if err != nil {
 				return nil, err
 			}
-			conn := &callConn{Conn: nc, path: "/" + service + "/" + method, token: token, isStream: isStream, draw: g.draw}
+			conn := &callConn{Conn: nc, path: "/" + service + "/" + method, token: user.token, isStream: isStream, draw: g.draw}
 			return conn, conn.begin(answers)
 		}})
 	}
@@ -284,20 +356,6 @@ func extremeCalls(t *testing.T, c *extremes.Cluster) (calls []extremes.Call) {
 		}
 	}
 	return calls
-}
-
-// logInWithLease grants the user grantedLease, and returns its token.
-func logInWithLease(t *testing.T, addr string) string {
-	conn, err := grpc.NewClient("passthrough:"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(virtual.Network(t).Dial))
-	assert.Equal(t, nil, err)
-	defer conn.Close()
-	login, err := pb.NewAuthClient(conn).Authenticate(t.Context(), &pb.AuthenticateRequest{Name: extremes.User, Password: extremes.Secret})
-	assert.Equal(t, nil, err)
-	ctx := metadata.AppendToOutgoingContext(t.Context(), "token", login.Token)
-	_, err = pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: grantedLease, TTL: 3600})
-	assert.Equal(t, nil, err)
-	return login.Token
 }
 
 // callConn sends the requests of one call by HTTP/2. Unlike gRPC's client, it keeps nothing for an open call,
@@ -317,15 +375,7 @@ type callConn struct {
 // begin sends the preface. Without answers, the client leaves its small flow-control windows as they are, so
 // the gateway cannot send.
 func (c *callConn) begin(answers *extremes.Answers) error {
-	c.out.WriteString(http2.ClientPreface)
-	c.frames = http2.NewFramer(&c.out, c.Conn)
-	var err error
-	if answers == nil {
-		err = c.frames.WriteSettings()
-	} else {
-		err = errors.Join(c.frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}),
-			c.frames.WriteWindowUpdate(0, 1<<30))
-	}
+	err := c.writePreface(c.Conn, answers != nil)
 	go func() {
 		for f, err := c.frames.ReadFrame(); err == nil; f, err = c.frames.ReadFrame() {
 			if kind := f.Header().Type; answers != nil && kind <= http2.FrameHeaders {
@@ -336,15 +386,32 @@ func (c *callConn) begin(answers *extremes.Answers) error {
 	return err
 }
 
+// writePreface queues the preface, and makes the framer read from in.
+func (c *callConn) writePreface(in io.Reader, hasLargeWindows bool) error {
+	c.out.WriteString(http2.ClientPreface)
+	c.frames = http2.NewFramer(&c.out, in)
+	if !hasLargeWindows {
+		return c.frames.WriteSettings()
+	}
+	return errors.Join(c.frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}),
+		c.frames.WriteWindowUpdate(0, 1<<30))
+}
+
 // Send implements extremes.Conn.
 func (c *callConn) Send(_ string, s *source) (int, error) {
+	q := c.draw(s)
+	return c.sendRequest(q, !c.isStream || s.OneIn(4))
+}
+
+// sendRequest sends a request in a new call, or in the latest one if that has room.
+func (c *callConn) sendRequest(q proto.Message, isNewCall bool) (int, error) {
 	const frameSize = 16 << 10
-	message, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 5), c.draw(s))
+	message, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 5), q)
 	if err != nil {
 		return 0, err
 	}
 	binary.BigEndian.PutUint32(message[1:], uint32(len(message)-5))
-	if c.streamed += len(message); !c.isStream || s.OneIn(4) || c.stream == 0 || c.streamed > 1<<20 {
+	if c.streamed += len(message); isNewCall || c.stream == 0 || c.streamed > 1<<20 {
 		c.streamed, err = len(message), c.beginStream()
 	}
 	for rest := message; len(rest) > 0 && err == nil; rest = rest[min(frameSize, len(rest)):] {
@@ -378,6 +445,7 @@ func TestExtremeCalls(t *testing.T) {
 	modeltest.Run(t, 3, func(t *testing.T, seed uint64) {
 		virtual.Run(t, func(t *testing.T) {
 			c := extremes.Start(t, seed)
+			c.ChecksPeak = true
 			c.Run(extremeCalls(t, c))
 		})
 	})

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"github.com/ha/doozer/internal/test/kit/worktest"
 )
 
 // Few shapes of few calls are expensive, and which they are depends on the tree. So a program first tries many
@@ -17,15 +19,16 @@ type trial struct {
 	call  Call
 	shape uint64
 
-	allocated, answered int64
-	took                time.Duration
-	isAccepted          bool
-	staysOpen           bool // its last answer has not arrived, as for a watch
+	allocated, answered, steps int64
+	took                       time.Duration
+	isAccepted                 bool
+	staysOpen                  bool // its last answer has not arrived, as for a watch
 }
 
 const (
-	trials    = 48
-	trialTime = 300 * time.Millisecond // a request that takes longer stays open
+	triedCalls  = 20 // few enough that the costliest calls of all are often absent
+	triedShapes = 10
+	trialTime   = 300 * time.Millisecond // a request that takes longer stays open
 )
 
 // measure is a way to compare trials.
@@ -37,6 +40,7 @@ type measure struct {
 var measures = []measure{
 	{"allocations", func(t trial) int64 { return t.allocated }},
 	{"answer", func(t trial) int64 { return t.answered }},
+	{"steps", func(t trial) int64 { return t.steps }},
 	{"time", func(t trial) int64 { return int64(t.took) }},
 	{"staying open", func(t trial) int64 {
 		if t.staysOpen {
@@ -47,19 +51,14 @@ var measures = []measure{
 	{"chance", func(trial) int64 { return 0 }},
 }
 
-// runTrials tries some calls. One that is not trivial gets further trials, with other shapes.
+// runTrials tries some shapes of some calls.
 func (c *Cluster) runTrials(calls []Call) (all []trial) {
-	for _, i := range c.rng.Perm(len(calls))[:min(trials, len(calls))] {
-		if calls[i].Kind == Refused {
-			continue
-		}
-		first := c.rng.Uint64()
-		for shape := range uint64(6) {
+	calls = slices.DeleteFunc(slices.Clone(calls), func(call Call) bool { return call.Kind == Refused })
+	for _, i := range c.rng.Perm(len(calls))[:triedCalls] {
+		first, allocated := c.rng.Uint64(), int64(0)
+		for shape := uint64(0); shape < triedShapes && allocated < 16<<20; shape++ {
 			t := c.runTrial(calls[i], first+shape)
-			all = append(all, t)
-			if t.isAccepted && (t.staysOpen || t.allocated < 128<<10 && shape > 0 || t.allocated > 2<<20) {
-				break
-			}
+			all, allocated = append(all, t), allocated+t.allocated
 		}
 	}
 	return all
@@ -74,10 +73,13 @@ func (c *Cluster) runTrial(call Call, shape uint64) trial {
 	source, size := newSource(c, shape), c.Nodes[0].Store.Sizes().Bytes
 	source.beginRequest()
 	allocated, begun := allocatedBytes(), time.Now()
-	_, err = conn.Send(call.Name, source)
-	for pause := time.Millisecond; err == nil && answers.ended.Load() == 0 && time.Since(begun) < trialTime; pause *= 2 {
-		time.Sleep(pause)
-	}
+	steps := worktest.Estimate(func() {
+		_, err = conn.Send(call.Name, source)
+		for pause := time.Millisecond; err == nil && answers.ended.Load() == 0 && time.Since(begun) < trialTime; pause *= 2 {
+			time.Sleep(pause)
+		}
+	})
+	t.steps = roundUp(int64(steps.All))
 	t.allocated, t.answered = roundUp(allocatedBytes()-allocated), roundUp(answers.bytes.Load())
 	t.isAccepted, t.staysOpen = err == nil && answers.refusal.Load() == nil, answers.ended.Load() == 0
 	if !t.staysOpen {
@@ -111,7 +113,8 @@ func (c *Cluster) chooseTrial(all []trial, m measure) trial {
 // These limits keep a crowd's real time near a second.
 const (
 	crowdAllocates = 1 << 30
-	crowdReads     = 256 << 20
+	crowdReads     = 128 << 20
+	crowdSteps     = 32 << 20
 	crowdFollows   = 16 << 20 // what watches read, in many small answers
 	crowdRequests  = 4000
 	crowdWithTLS   = 200
@@ -127,9 +130,10 @@ type crowd struct {
 	width, perConn int
 	stays          bool // the connections stay open until the end of the program
 
-	answers Answers
-	conns   []Conn
-	sent    int
+	answers  Answers
+	conns    []Conn
+	sent     int
+	cutEarly int64 // the answers that were cut off within readingTime
 }
 
 func (c *Cluster) drawCrowd(all []trial) *crowd {
@@ -144,7 +148,7 @@ func (c *Cluster) drawCrowd(all []trial) *crowd {
 	if c.hasTLS {
 		cr.width = min(cr.width, crowdWithTLS)
 	}
-	affordable := int(max(min(crowdRequests, crowdAllocates/cr.allocated, crowdReads/cr.answered), 1))
+	affordable := int(max(min(crowdRequests, crowdAllocates/cr.allocated, crowdReads/cr.answered, crowdSteps/cr.steps), 1))
 	cr.width = min(cr.width, affordable)
 	cr.perConn = min(cr.perConn, affordable/cr.width)
 	return cr
@@ -173,7 +177,7 @@ func (cr *crowd) send(c *Cluster) {
 			source.beginRequest()
 			n, err := conn.Send(cr.call.Name, source)
 			c.largestWrite = max(c.largestWrite, source.weight)
-			if bytes += n; err != nil || bytes > crowdReads/4 {
+			if bytes += n; err != nil || bytes > crowdReads/2 {
 				return
 			}
 			cr.sent++
@@ -187,10 +191,9 @@ func (cr *crowd) isSettled() bool {
 	return cr.staysOpen || a.rate == stopped || a.hasEnough() || a.ended.Load()+a.closed.Load()*int64(cr.perConn) >= int64(cr.sent)
 }
 
-// readsInTime reports whether each connection reads one answer steadily, and well within the 30 s that HTTP allows.
-func (cr *crowd) readsInTime() bool {
-	rate := int64(cr.answers.rate)
-	return !cr.staysOpen && cr.perConn == 1 && (rate == 0 || rate > 0 && cr.answered/rate < 25)
+// makesProgress reports whether each connection steadily reads a single answer that has an end.
+func (cr *crowd) makesProgress() bool {
+	return !cr.staysOpen && cr.perConn == 1 && cr.answers.rate != stopped
 }
 
 func (cr *crowd) close() {
@@ -207,8 +210,8 @@ func (cr *crowd) String() string {
 	case stopped:
 		pace = "nothing"
 	}
-	return fmt.Sprintf("%s, chosen by %s (alone: %d bytes allocated, %d answered, %v, stays open %t), "+
+	return fmt.Sprintf("%s, chosen by %s (alone: %d bytes allocated, %d answered, %d steps, %v, stays open %t), "+
 		"%d times on each of %d connections (%d accepted), which read %s (left open %t): %v",
-		cr.call.Name, cr.chosenBy, cr.allocated, cr.answered, cr.took, cr.staysOpen,
+		cr.call.Name, cr.chosenBy, cr.allocated, cr.answered, cr.steps, cr.took, cr.staysOpen,
 		cr.perConn, cr.width, len(cr.conns), pace, cr.stays, &cr.answers)
 }

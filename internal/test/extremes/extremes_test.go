@@ -44,6 +44,19 @@ func TestExtremeRequests(t *testing.T) {
 	})
 }
 
+func TestExtremeCrowds(t *testing.T) {
+	testenv.SkipIfRace(t)
+	if testing.Short() {
+		t.Skip("a seed takes seconds")
+	}
+	modeltest.Run(t, 3, func(t *testing.T, seed uint64) {
+		virtual.Run(t, func(t *testing.T) {
+			c := StartPopulated(t, seed)
+			c.RunCrowds(allCalls(t, c))
+		})
+	})
+}
+
 // Package web has the same test for its routes.
 func TestEachVerbHasAGenerator(t *testing.T) {
 	for name := range proto.Request_Verb_value {

@@ -55,8 +55,8 @@ func (c *Cluster) newLightUser() *lightUser {
 	c.t.Cleanup(func() { u.db.Close() })
 
 	globs := []string{lightInbox, lightDir + "/inbox/**"}
-	// The manual lets other globs lag next to very many costly ones, and end when they have left the history.
-	if c.theme == everyday && c.historyBytes > shortHistory {
+	// The manual lets watches of other globs end if a change has left the history before it is compared.
+	if c.historyBytes > shortHistory {
 		globs = append(globs, "/*/*/next", "/**/next")
 	}
 	for _, glob := range globs {

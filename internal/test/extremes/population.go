@@ -52,7 +52,7 @@ func StartPopulated(t *testing.T, seed uint64) *Cluster {
 
 func drawPopulated(t *testing.T, seed uint64) *Cluster {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	memory := pick(rng, 16<<20, 16<<20, 16<<20, 32<<20)
+	memory := pick(rng, 16<<20, 16<<20, 16<<20, 16<<20, 16<<20, 16<<20, 16<<20, 32<<20)
 	c := &Cluster{t: t, seed: seed, rng: rng, quota: memory / 2, rules: pick(rng, 1, 1, 1, 3, 99)}
 	c.theme = pick(rng, everyday, everyday, everyday, everyday, mixed, largeValues, longPaths)
 	c.setup = setup{

@@ -25,6 +25,9 @@ const (
 	sceneSteps = 400 << 20
 )
 
+// readingTime is how long a client may take for an answer. It is below the 30 s of HTTP.
+const readingTime = 25 * time.Second
+
 // scene is the things that happen at the same time. Each of them can be absent, but the light user always works.
 type scene struct {
 	crowd  *crowd
@@ -60,14 +63,14 @@ func (p *play) run(calls []Call) error {
 	c.beginOwnSession()
 	c.restoreFiles()
 	p.light = c.newLightUser()
-	if c.rng.IntN(5) < 2 {
+	if c.rng.IntN(2) == 0 {
 		if err := p.startFleet(); err != nil {
 			return err
 		}
 	}
 	for range scenes {
 		s := &scene{change: pick(c.rng, noChange, noChange, overwrite, deletion), backup: pick(c.rng, 0, 0, 2*time.Second, 8*time.Second)}
-		if c.rng.IntN(6) > 0 {
+		if c.rng.IntN(6) > 0 || s.change == noChange {
 			s.crowd = c.drawCrowd(tried)
 		}
 		p.scenes = append(p.scenes, s)
@@ -102,8 +105,8 @@ func (p *play) checkScene(s *scene) error {
 	_, peakErr := meter.measure(func() { err = p.runScene(s, meter) })
 
 	// The user can lose readers for its other connections, and for the old trees that they keep.
-	if cr != nil && cr.readsInTime() && p.leftOpen == 0 && s.change == noChange && cr.answers.cut.Load() > 0 {
-		cutErr = fmt.Errorf("progress: the node has cut off %d answers that were read steadily", cr.answers.cut.Load())
+	if cr != nil && cr.makesProgress() && p.leftOpen == 0 && s.change == noChange && cr.cutEarly > 0 {
+		cutErr = fmt.Errorf("progress: the node has cut off %d answers that were read steadily", cr.cutEarly)
 	}
 	c.census = c.takeCensus()
 	if err := errors.Join(peakErr, err, cutErr); err != nil {
@@ -141,6 +144,7 @@ func (p *play) runScene(s *scene, meter *peakMeter) error {
 	ended := make(chan struct{})
 	if s.backup > 0 {
 		begin(func() { backupErr = c.backUp(s.backup) })
+		time.Sleep(5 * time.Millisecond) // it reads the tree of the census
 	}
 	begin(func() { c.applyChange(s.change) })
 	all.Go(func() {
@@ -153,6 +157,9 @@ func (p *play) runScene(s *scene, meter *peakMeter) error {
 
 	// The node checks its readers once a second, and a lock outlives its last renewal by a lease.
 	for begun := time.Now(); time.Since(begun) < longScene; time.Sleep(50 * time.Millisecond) {
+		if s.crowd != nil && time.Since(begun) < readingTime {
+			s.crowd.cutEarly = s.crowd.answers.cut.Load()
+		}
 		if meter.steps.Load() > sceneSteps { // costly globs can keep a node busy for any time
 			p.close()
 		} else if s.crowd != nil && !s.crowd.isSettled() {

@@ -235,11 +235,11 @@ func (h *Holder) reserve(bytes, share, spare int) (whyNot string) {
 	l, more := a.ledger, int64(bytes)
 	defer l.mu.Unlock()
 	held, left := a.used+more, l.free()+l.overdraft-a.overdraft()+int64(spare)-more
-	// Reads end soon, and later ones get less. So they count only where the memory would run out, and those of
-	// other users only as far as this account holds as much.
-	own := a.reads.bytes[sharedPool]
+	// Reads and buffers end soon, and later ones get less. So they count only where the memory would run out, and
+	// the reads of other users only as far as this account holds as much.
+	buffers, own := a.buffers.Load(), a.reads.bytes[sharedPool]
 	reads := own + min(l.reads.bytes[sharedPool]-own, a.used)
-	if held/int64(share) > left || (held+own)/clientShare > left-reads {
+	if (held-buffers)/int64(share) > left+buffers || (held+own)/clientShare > left-reads {
 		return fmt.Sprintf("%v holds %s, and all clients hold %s of the %s of memory that they may use",
 			a.owner, megabytes(a.held()), megabytes(l.used.Load()+l.reads.bytes.sum()), megabytes(l.most))
 	}

@@ -111,3 +111,13 @@ func TestIdleBuffersHaveASmallShare(t *testing.T) {
 	assert.T(t, !b.MayKeep(5*unit) && !a.MayKeepIdle())
 	assert.T(t, b.MayKeep(0))
 }
+
+// The answers that are on their way to a fleet take no room from its watches, until the memory runs out.
+func TestBuffersRefuseWatchesOnlyAtTheLimit(t *testing.T) {
+	for buffers, watches := range map[int]int{70: 700, 200: 575} {
+		l := ledgerOf(800)
+		h := l.holderOf("fleet")
+		h.SetBuffer(Network, buffers*unit)
+		assert.Equal(t, watches, admitted(func() error { return l.ReserveWatch(h, unit) }), buffers)
+	}
+}

@@ -21,6 +21,9 @@ import (
 //	renewals over HTTP          the next renewal is refused          another node has renewed the session
 //	a stream of HTTP watches    the stream ends                      the time of other moves has passed
 //
+// A crowd's streams wait for its renewals. A library that has several addresses takes its renewals along
+// with its stream, so the streams' pace, which cannot see the moves, would replace that of the renewals.
+//
 // The zero value is ready for use. The methods may be called from any goroutine.
 type HandOver struct {
 	expected atomic.Bool // the node has begun to shut down
@@ -161,6 +164,7 @@ func (h *HandOver) Run(ctx context.Context, limit time.Duration) (turns int) {
 			renewalTime = cmp.Or(h.round.moveTime, renewalTime)
 			turns += h.advanceRenewals(now)
 		}
+		streams.isHeld = h.round != nil && h.round.total > fewClients && len(h.round.waiting) > minWindow
 		streamTime := max(minStreamMove, nodeWatches.moveTime, renewalTime)
 		turns += streams.giveTurns(now, func(_ Movable, took time.Duration) bool { return took >= streamTime })
 

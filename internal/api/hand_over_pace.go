@@ -33,6 +33,7 @@ type pace[C comparable] struct {
 	total        int           // the number of clients at the time begun
 	begun, limit time.Duration // the even pace of rule 6 runs between these times
 	isFixed      bool          // rule 3 does not apply, because the times of the moves are only assumed
+	isHeld       bool          // other clients go first, so the window has no places
 
 	moving map[C]time.Duration // the clients that were sent away and have not left, with the time of their turn
 	busy   int                 // the occupied places of the window
@@ -100,6 +101,9 @@ func (p *pace[C]) room(now time.Duration, waiting int) int {
 		return waiting
 	}
 	mayWait := int(float64(p.total) * float64(p.limit-now) / float64(p.limit-p.begun))
+	if p.isHeld {
+		return max(0, waiting-mayWait)
+	}
 	return min(waiting, max(0, p.places()-p.busy, waiting-mayWait))
 }
 

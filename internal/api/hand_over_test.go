@@ -159,6 +159,29 @@ func TestRenewalsMoveInRounds(t *testing.T) {
 	}
 }
 
+// In the first second, only the even pace towards the time limit moves streams: one in each 200 ms.
+func TestStreamsOfCrowdWaitForItsRenewals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count = 300
+		var f renewingFleet
+		var programs sync.WaitGroup
+		defer programs.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for i := range count {
+			programs.Go(func() { f.renew(ctx, time.Millisecond+2*time.Second*time.Duration(i)/count, 0) })
+		}
+		streams := addWatches(&f.h, f.h.Add, count, 0)
+		synctest.Wait()
+
+		begun := time.Now()
+		_, took := runHandOver(ctx, &f.h, time.Minute)
+		early := slices.IndexFunc(streams, func(w *timedWatch) bool { return w.at.Sub(begun) >= time.Second })
+		assert.Equal(t, 5, early)
+		assert.T(t, !streams[count-1].at.IsZero() && took < 10*time.Second, took)
+	})
+}
+
 func TestUnusedConnectionsDelayHandOverBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var h HandOver

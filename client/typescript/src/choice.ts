@@ -3,7 +3,9 @@ import { Crowd } from "./crowd.js";
 import { Lateness, Redials } from "./failover.js";
 import { survey, type IsReady } from "./survey.js";
 import { sleepInBackground, within } from "./time.js";
-import { avoidTime, checkSpreads, crowdedPause, firstLook, lastLook, longestWait, overdue, quickWait, sickLook, sickMemory, sickStay, surveyTime } from "./timeouts.js";
+import {
+  avoidTime, beatMargin, checkSpreads, crowdedPause, firstLook, lastLook, longestBeat, longestWait, overdue, quickWait, sickLook, sickMemory, sickStay, surveyTime,
+} from "./timeouts.js";
 
 const confirmTrips = 3; // the round trips that a health check needs on a new connection: TCP, TLS, and the request
 
@@ -221,9 +223,9 @@ export class Choice {
     this.sentAwayAt = performance.now();
   }
 
-  /** Whether a node has just sent this client away. The shared stream then works until its turn, and reopens within a second. */
+  /** Whether a node has just sent this client away. The shared stream then works, as its next beat will show, or reopens within a second. */
   get isInHandOver(): boolean {
-    return performance.now() - this.sentAwayAt < 2 * overdue;
+    return performance.now() - this.sentAwayAt < longestBeat + beatMargin;
   }
 
   /**

@@ -16,6 +16,8 @@ from ._stream import Stream
 from ._survey import survey, try_to_spawn
 from ._timeouts import (
     AVOID_TIME,
+    BEAT,
+    BEAT_MARGIN,
     CHECK_SPREADS,
     CROWDED_PAUSE,
     FIRST_LOOK,
@@ -197,8 +199,8 @@ class Choice:
 
     @property
     def is_in_hand_over(self) -> bool:
-        """Whether a node has just sent this client away. The shared stream then works until its turn, and reopens within a second."""
-        return time.monotonic() - self._sent_away_at < 2 * LONG_SILENCE
+        """Whether a node has just sent this client away. The shared stream then works, as its next beat will show, or reopens within a second."""
+        return time.monotonic() - self._sent_away_at < BEAT + BEAT_MARGIN
 
     def note_overtaken(self, late: int, winner: int) -> None:
         """Move the requests and streams from the node late to the node winner, which has answered a hedge first.

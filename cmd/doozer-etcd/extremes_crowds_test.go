@@ -362,13 +362,12 @@ func (cr *crowd) serve(m *member, name []byte) {
 func (cr *crowd) noteAnswer(m *member, call int, refusal string) error {
 	m.open.Add(-1)
 	cr.revoke(m.leases[call])
-	// The manual allows these errors, since the cluster has a short history.
-	for _, allowed := range []string{"the data for its response cannot be read", client.ErrTooLate.Error()} {
-		if strings.Contains(refusal, allowed) {
-			return nil
-		}
+	// The manual allows these errors: the cluster has a short history, and the user can have rules that deny some keys.
+	allowed := []string{"the data for its response cannot be read", client.ErrTooLate.Error()}
+	if cr.call.method == pb.KV_DeleteRange_FullMethodName {
+		allowed = append(allowed, "permission denied")
 	}
-	if refusal != "" {
+	if refusal != "" && !slices.ContainsFunc(allowed, func(text string) bool { return strings.Contains(refusal, text) }) {
 		return fmt.Errorf("a call has failed: %s", refusal)
 	}
 	return nil

@@ -15,9 +15,9 @@ import (
 // the table, so the Turn pauses when the request waits for its client, and ends with the request.
 
 const (
-	// A search is cheap if it ends within cheapSteps files and directories, and finds at most cheapBytes.
+	// A search is cheap if it ends within cheapSteps files and directories. The size of its values does not matter:
+	// as for so many GETs, the limits on a connection's output bound their memory.
 	cheapSteps = 512
-	cheapBytes = 256 << 10
 
 	// streamBytes is the memory of a read that sends its results as it finds them: the output that may
 	// wait for the client, and as much again while the network takes it.
@@ -69,13 +69,23 @@ func (rd *read) searchesMuch(v store.View, user *rights.User) bool {
 	return !isCheapSearch(v, s, files)
 }
 
-// isCheapSearch reports whether a search is cheap if it stops after so many files, or with 0 at its end.
-func isCheapSearch(v store.View, s store.Search, files int) bool {
-	steps, found, bytes := 0, 0, 0
-	isCheap := func() bool { return max(steps, found) <= cheapSteps && bytes <= cheapBytes }
-	v.EndingIf(func() bool { steps++; return !isCheap() }).Search(s, func(f *store.File) bool {
-		found, bytes = found+1, bytes+len(f.Path)+len(f.Value)
-		return found != files && isCheap()
+// isCheapSearch reports whether a search is cheap if it stops after limit files, or with 0 at its end. It tries the
+// search only if the counts in the tree do not decide that.
+func isCheapSearch(v store.View, s store.Search, limit int) bool {
+	if files, dirs, ok := v.Estimate(s); ok {
+		if limit > 0 {
+			files = min(files, limit)
+		}
+		if files > cheapSteps || files+dirs <= cheapSteps {
+			return files <= cheapSteps
+		}
+	}
+
+	steps, found := 0, 0
+	isCheap := func() bool { return max(steps, found) <= cheapSteps }
+	v.EndingIf(func() bool { steps++; return !isCheap() }).Search(s, func(*store.File) bool {
+		found++
+		return found != limit && isCheap()
 	})
 	return isCheap()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/internal/test/kit/poll"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // fill writes so many files with values of a size into a directory.
@@ -61,11 +62,11 @@ func (c *client) recvUntilDone() (n int) {
 func TestOnlyExpensiveReadsWait(t *testing.T) {
 	w := startSmall(t, 64<<20)
 	w.all.fill(t, "/many", 2*cheapSteps, 1)
-	w.all.fill(t, "/large", 3, cheapBytes/2)
+	w.all.fill(t, "/large", 3, 128<<10)
 	w.all.fill(t, "/few", 3, 1)
 	now := w.all.node.store.View().Applied()
 	expensive := []*ask{
-		a(walk).path("/many/*"), a(walk).path("/large/*"), a(walk).path("/many/*x"), a(proto.Request_LIST).path("/many"),
+		a(walk).path("/many/*"), a(walk).path("/many/*x"), a(proto.Request_LIST).path("/many"),
 		a(walk).path("/many/*").rev(now), a(getdir).path("/many"),
 		a(walk).path("/many/*x").page("", "", "", proto.Page_COUNT),
 		a(proto.Request_LOG).path("/few"), a(proto.Request_LOG).path("/few").value(`{"gone":{}}`),
@@ -73,7 +74,7 @@ func TestOnlyExpensiveReadsWait(t *testing.T) {
 	}
 	cheap := []*ask{
 		a(get).path("/large/0"), a(stat).path("/many"), a(getdir).path("/"), a(getdir).path("/many").offset(700),
-		a(walk).path("/few/*"), a(proto.Request_LIST).path("/few"), a(walk).path("/many/*").limit(5),
+		a(walk).path("/large/*"), a(walk).path("/few/*"), a(proto.Request_LIST).path("/few"), a(walk).path("/many/*").limit(5),
 		a(walk).path("/many/*").place(0), a(walk).path("/many/*").page("", "", "", proto.Page_COUNT),
 		a(walk).path("/many/*").page("10", "11", "", proto.Page_FILES, proto.Page_COUNT),
 	}
@@ -93,6 +94,35 @@ func TestOnlyExpensiveReadsWait(t *testing.T) {
 		assert.Equal(t, want, w.user.recvUntilDone(), &q.m)
 	}
 	poll.Until(t, "all turns have ended", func() bool { return w.usedByUser() < streamBytes })
+}
+
+// The common searches are classified without passing a file, so that the node does not search twice.
+func TestCommonSearchesAreNotTried(t *testing.T) {
+	h := start(t, nil)
+	h.fill(t, "/many", 2*cheapSteps, 1)
+	h.fill(t, "/few/files", 100, 1)
+	var dirs [][]byte
+	for i := range 2 * cheapSteps {
+		dirs = append(dirs, set(t, fmt.Sprint("/dirs/", i, "/x"), ""))
+	}
+	h.node.write(t, dirs...)
+
+	for _, c := range []struct {
+		glob             string
+		limit            int
+		isCheap, isTried bool
+	}{
+		{"/few/files/*", 0, true, false}, {"/few/**", 0, true, false},
+		{"/many/*", 0, false, false}, {"/many/**", 1000, false, false}, {"/many/*", 100, true, false},
+		{"/dirs/*", 0, false, true}, {"/dirs/**", 5, true, true}, {"/many/*x", 5, false, true},
+	} {
+		g, err := store.CompileGlob(c.glob)
+		assert.Equal(t, nil, err)
+		isTried := false
+		s := store.Search{Glob: g, Pass: func() { isTried = true }}
+		assert.Equal(t, c.isCheap, isCheapSearch(h.node.store.View(), s, c.limit), c)
+		assert.Equal(t, c.isTried, isTried, c)
+	}
 }
 
 // Waiting reads take none of the workers that the connection's cheap reads need. They end when they are

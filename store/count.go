@@ -156,6 +156,17 @@ func (v View) CountsQuickly(s Search) bool {
 	return isWhole && v.differsLittle(files)
 }
 
+// Estimate returns about how many files and directories a search passes, ignoring s.After. ok is false unless
+// CountsQuickly(s) is true.
+func (v View) Estimate(s Search) (files, dirs int, ok bool) {
+	if !v.CountsQuickly(s) {
+		return 0, 0, false
+	}
+	r, _ := v.wholeRegion(&s)
+	n := v.st.tree.countIn(r)
+	return n.Files, n.Living - n.Files, true
+}
+
 // DeletedAt returns how many files outside ctl.Dir were deleted at a revision. ok is false if the history
 // does not have that revision.
 func (v View) DeletedAt(rev int64) (n int, ok bool) {

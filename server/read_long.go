@@ -68,7 +68,7 @@ func (c *conn) startRead(v store.View, rd read) {
 	})
 }
 
-// startExpensiveRead answers a read from v when its turn has come. Until then, the read keeps v only if the client
+// startExpensiveRead answers a read when its turn has come. Until then, the read keeps v only if the client
 // has asked for that revision, which the history may drop meanwhile.
 func (c *conn) startExpensiveRead(v store.View, rd *read) {
 	bytes, applied := rd.peakBytes(v), v.Applied()
@@ -94,15 +94,15 @@ func (c *conn) startExpensiveRead(v store.View, rd *read) {
 	})
 }
 
-// viewSince returns the state at a revision that the client may see. If the history has dropped that revision,
-// it returns the present state.
+// viewSince returns the present state, since a watch that continues the read needs the history from then on. If the
+// client may not see that state yet, viewSince returns the state at rev, which it may see, or else waits.
 func (c *conn) viewSince(ctx context.Context, rev int64, rd *read) (store.View, error) {
-	v, err := c.cfg.Store.At(rev)
-	if err == nil {
+	v := c.cfg.Store.View()
+	if c.neededFor(v, rd) == 0 {
 		return v, nil
 	}
-	if v = c.cfg.Store.View(); c.neededFor(v, rd) == 0 {
-		return v, nil
+	if earlier, err := c.cfg.Store.At(rev); err == nil {
+		return earlier, nil
 	}
 	c.pauseTurn(rd.index)
 	return c.srv.durable.AwaitView(ctx, v, rd.shownPath(), time.Now())

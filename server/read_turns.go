@@ -149,12 +149,12 @@ func (c *conn) takeTurnUnlessLeft(ctx context.Context, i int32, bytes int) bool 
 	return err == nil
 }
 
-// finishBuilt ends a request with a response whose value was built for it. The value's memory stays reserved
-// until the network has taken it.
+// finishBuilt ends a request with a response whose value was built for it. The memory of the value and of the
+// goroutine stays reserved until the network has taken the response.
 func (c *conn) finishBuilt(i int32, r *reply) {
 	turn := c.swapTurn(i, nil)
 	defer turn.End()
-	turn.Built(cap(r.value))
+	turn.Built(api.WatchBytes + cap(r.value))
 	c.awaitFinish(i, r)
 	_ = c.pc.DrainQueued() // The reader gets the error too.
 }

@@ -156,7 +156,7 @@ func TestWaitingReadsEndWithTheirClient(t *testing.T) {
 	assert.Equal(t, 2*cheapSteps+1, w.user.recvUntilDone())
 }
 
-// A waiting read keeps no old values. If the history has dropped its revision, it shows the present.
+// A waiting read keeps no old values, and shows the state at its turn.
 func TestWaitingReadKeepsNoView(t *testing.T) {
 	w := startSmall(t, 64<<20)
 	w.all.fill(t, "/many", 2*cheapSteps, 1)
@@ -166,11 +166,26 @@ func TestWaitingReadKeepsNoView(t *testing.T) {
 	for c := range w.all.conns() {
 		assert.T(t, !c.memory.Keeps())
 	}
-	for range 3 {
-		w.all.fill(t, "/many", 2*cheapSteps, 2000)
-	}
+	w.all.fill(t, "/many", 1, 2000)
 	unblock()
 	assert.Equal(t, 2000, len(w.user.recvOK().Value))
+}
+
+// Thousands of small pages of the log fit into a connection's output, and each has a goroutine until it is read.
+func TestUnreadPageIsChargedForItsGoroutine(t *testing.T) {
+	h := start(t, nil)
+	near, far := net.Pipe()
+	defer far.Close()
+	c := newConn(h.srv, near)
+	h.srv.limits.Ledger.Assign(&c.memory, api.OwnerOf("u", hostAddr(near.RemoteAddr())))
+	i := c.requests.acquire(1, true, proto.Request_LOG)
+	assert.Equal(t, nil, c.takeTurn(t.Context(), i, past.LogPeakBytes))
+
+	go c.finishBuilt(i, &reply{flags: valid | done, value: []byte("{}")})
+	poll.Until(t, "the page waits for the client", func() bool { return c.pc.Pending() > 0 })
+	assert.T(t, c.memory.Reading() >= api.WatchBytes, c.memory.Reading())
+	c.close()
+	poll.Until(t, "the turn has ended", func() bool { return c.memory.Reading() == 0 })
 }
 
 // Many requests for large pages of the log, whose client reads nothing at first, stay within the memory. Another

@@ -56,5 +56,14 @@ with doozer.Client(URLS, tls=TLS, timeout=600) as db, db.session() as session:
     until(lambda: guard._heard_with == third)
     RUN(renew)
     assert lock.held
+
+    spare = type(guard)("/spare", 5, 5, choice, lambda: None)  # no session reads a lock for this guard
+    choice.note_hand_over()
+    assert not spare.is_live, "the session trusts a watch that no stream has confirmed"
+    spare.take_state(None)
+    spare.take_gap()
+    spare._gap_at -= 3
+    spare.take_state(doozer.Unavailable("the node is silent"))
+    assert not spare.is_live, "the session trusts a stream that does not reopen"
     operate(f"{OPERATOR}/done").close()
 print("all is well")

@@ -2,6 +2,8 @@ import type { Choice } from "./choice.js";
 import type { Unavailable } from "./errors.js";
 import type { Spec, Subscription } from "./sharing.js";
 
+const moveTime = 3000; // the milliseconds that a stream gets to reopen in a handover, before the session reads its locks
+
 /**
  * Watches the file of a held lock, and calls `lose` when another program deletes or writes it. Changes are not queued, so no slow reader
  * can delay that call.
@@ -12,6 +14,7 @@ export class LockGuard implements Subscription {
 
   /** The client's current node at the time when the stream last confirmed this watch. Undefined while the stream delivers no events. */
   private heardWith: number | undefined;
+  private gapAt = -Infinity; // when the stream last stopped confirming this watch
 
   constructor(
     readonly spec: Spec,
@@ -22,10 +25,11 @@ export class LockGuard implements Subscription {
   /**
    * Whether the stream would report a loss of the lock promptly, so that the session need not read the lock. It may not if the client has
    * moved since the stream's last confirmation: renewals leave a silent node sooner than the stream does. A handover is the exception,
-   * where a read would only add a handshake to each move.
+   * where a read would only add a handshake to each move. A stream that does not reopen gets only `moveTime`.
    */
   get isLive(): boolean {
-    return !this.hasEnded && (this.heardWith === this.choice.first || this.choice.isInHandOver);
+    const works = this.heardWith !== undefined || performance.now() - this.gapAt < moveTime;
+    return !this.hasEnded && (this.heardWith === this.choice.first || (works && this.choice.isInHandOver));
   }
 
   /** Gives up the lock, since any change of its file means that it is lost. Returns false, which ends the watch. */
@@ -36,11 +40,13 @@ export class LockGuard implements Subscription {
 
   /** Notes that the stream has confirmed the watch, or that it has a `problem` and may be missing changes. */
   takeState(problem: Unavailable | undefined): void {
-    this.heardWith = problem ? undefined : this.choice.first;
+    if (problem) this.takeGap();
+    else this.heardWith = this.choice.first;
   }
 
   /** Notes that no events will come until another stream is open. */
   takeGap(): void {
+    if (this.heardWith !== undefined) this.gapAt = performance.now();
     this.heardWith = undefined;
   }
 

@@ -42,6 +42,15 @@ assert.ok(guard.isLive, "the session reads its lock, although the stream is abou
 await until("the stream has moved again", () => guard.heardWith === third);
 await session.renew();
 assert.ok(lock.held);
+
+const spare = new guard.constructor(guard.spec, choice, () => undefined); // no session reads a lock for this guard
+choice.noteHandOver();
+assert.ok(!spare.isLive, "the session trusts a watch that no stream has confirmed");
+spare.takeState(undefined);
+spare.takeGap();
+spare.gapAt -= 3000;
+spare.takeState(new Error("the node is silent"));
+assert.ok(!spare.isLive, "the session trusts a stream that does not reopen");
 await operate("/done");
 await db.close();
 console.log("all is well");

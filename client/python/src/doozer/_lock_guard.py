@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import time
+from math import inf
 from typing import Any, Callable
 
 from ._choice import Choice
 from ._errors import DoozerError
 from ._sharing import Subscription
 from ._stream import Event
+
+MOVE_TIME = 3.0  # the seconds that a stream gets to reopen in a handover, before the session reads its locks
 
 
 class LockGuard(Subscription):
@@ -18,6 +22,7 @@ class LockGuard(Subscription):
         self._choice, self._lose = choice, lose
         # The client's first node when the stream last confirmed this watch; None while no events arrive.
         self._heard_with: int | None = None
+        self._gap_at = -inf  # when the stream last stopped confirming this watch
         self.has_ended = False  # true once no stream carries this watch
 
     @property
@@ -25,9 +30,10 @@ class LockGuard(Subscription):
         """Whether this watch would report the loss of the lock promptly, so that the session need not read the lock.
 
         It is False after the client has changed its node: renewals leave a silent node sooner than the stream does. A handover is the
-        exception, where a read would only add a handshake to each move.
+        exception, where a read would only add a handshake to each move. A stream that does not reopen gets only MOVE_TIME.
         """
-        return not self.has_ended and (self._heard_with == self._choice.first or self._choice.is_in_hand_over)
+        works = self._heard_with is not None or time.monotonic() - self._gap_at < MOVE_TIME
+        return not self.has_ended and (self._heard_with == self._choice.first or (works and self._choice.is_in_hand_over))
 
     def take_change(self, event: Event, told: dict[str, Any]) -> bool:
         """Report the lock as lost, because its file has changed, and leave the stream."""
@@ -36,10 +42,15 @@ class LockGuard(Subscription):
 
     def take_state(self, problem: DoozerError | None) -> None:
         """Record whether the stream currently confirms that the lock's file is unchanged."""
-        self._heard_with = self._choice.first if problem is None else None
+        if problem is None:
+            self._heard_with = self._choice.first
+        else:
+            self.take_gap()
 
     def take_gap(self) -> None:
         """Record that no change would be reported while the stream reopens."""
+        if self._heard_with is not None:
+            self._gap_at = time.monotonic()
         self._heard_with = None
 
     def take_end(self, event: Event | None) -> None:

@@ -46,7 +46,7 @@ type feed struct {
 	// the cluster.
 	prepare func(context.Context) error
 
-	mu     sync.Mutex // mu also protects the fields of watch and watchStream that are labeled "Protected by feed.mu".
+	mu     busyMutex // mu also protects the fields of watch and watchStream that are labeled "Protected by feed.mu".
 	index  watchIndex
 	asking map[*watchStream]struct{} // the streams with an unanswered progress request
 	users  int                       // the number of streams that have called join but not leave
@@ -311,6 +311,7 @@ func (f *feed) add(ctx context.Context, events []client.Event) {
 		f.changes = append(f.changes, c)
 		f.bytes += c.cost
 		f.index.each(c.key, func(w *watch) { w.note(n, c) })
+		f.mu.noteStep()
 	}
 
 	f.dropOldest()

@@ -3,6 +3,8 @@ package keyspace
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights/own"
@@ -20,6 +22,22 @@ var (
 // whole machine is paused.
 const stuckChecks = 3
 
+// busyMutex is a mutex that shows whether its holders make progress. A feed can need minutes for one large deletion
+// with thousands of watches, or wait that long behind the watches that scan its buffer.
+type busyMutex struct {
+	sync.Mutex
+	steps atomic.Int64 // the calls of Unlock and noteStep
+}
+
+// Unlock implements sync.Locker.
+func (m *busyMutex) Unlock() {
+	m.noteStep()
+	m.Mutex.Unlock()
+}
+
+// noteStep records that the holder has finished a part of a long task.
+func (m *busyMutex) noteStep() { m.steps.Add(1) }
+
 // Watchdog finds feeds that lack a change, and receive nothing. A feed that merely lags is healthy.
 type Watchdog struct {
 	Memory *FeedMemory
@@ -29,6 +47,7 @@ type Watchdog struct {
 // feedCheck is the result of the latest checks of a feed.
 type feedCheck struct {
 	batches int64 // feed.batches at the latest check
+	steps   int64 // feed.mu.steps at the latest check
 	stuck   int   // the checks in a row that have found the feed stuck
 	hangs   bool  // the feed was stuck in the gateway, not at the node
 }
@@ -60,12 +79,14 @@ func (d *Watchdog) Check(ctx context.Context) error {
 
 // check returns the successor of the previous check. isKnown is false if the state of the feed is unclear.
 func (f *feed) check(ctx context.Context, previous feedCheck) (c feedCheck, isKnown bool) {
-	c.batches = f.batches.Load()
+	c.batches, c.steps = f.batches.Load(), f.mu.steps.Load()
 	if c.batches != previous.batches {
 		return c, true
 	}
 	if f.isAdding.Load() {
-		c.stuck, c.hangs = previous.stuck+1, true
+		if c.steps == previous.steps {
+			c.stuck, c.hangs = previous.stuck+1, true
+		}
 		return c, true
 	}
 

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -57,4 +58,21 @@ func TestWatchdogFindsDeadlock(t *testing.T) {
 	f.mu.Unlock()
 	poll.Until(t, "the feed has added the change", func() bool { return !f.isAdding.Load() })
 	assert.Equal(t, nil, check())
+}
+
+// A feed that waits behind other holders of its mutex, or works through one large batch, is only busy.
+func TestWatchdogAcceptsBusyFeed(t *testing.T) {
+	t.Parallel()
+	f, _, _ := startWatchdog(t, new(meter))
+	f.isAdding.Store(true)
+	d := &Watchdog{Memory: f.memory}
+	for range 2 * stuckChecks {
+		f.memory.Used() // takes the mutex
+		assert.Equal(t, nil, d.Check(t.Context()))
+	}
+
+	events := slices.Repeat([]client.Event{{Path: string(f.keys.Dir) + "/a", Rev: 1000, Del: true}}, 100)
+	before := f.mu.steps.Load()
+	f.add(t.Context(), events)
+	assert.T(t, f.mu.steps.Load()-before >= int64(len(events)), "each change is a step")
 }

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/bmizerany/assert"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -102,6 +105,37 @@ func TestStalledReadersMakeRoom(t *testing.T) {
 		got, err := pb.NewKVClient(p.heavy).Range(p.heavy.ctx, wholeRange())
 		assert.Equal(p.t, []any{4, nil, int64(1)}, []any{len(got.GetKvs()), err, p.heavy.dials.Load()})
 		assert.T(p.t, time.Since(begun) >= api.StallTime, time.Since(begun))
+	})
+}
+
+// A call that has written nothing does not depend on the history while it waits for its turn.
+func TestWaitingReadsOutlastTheHistory(t *testing.T) {
+	t.Parallel()
+	runWithLargeKeys(t, func(p *crowdPlay) {
+		defer p.startBurst(pb.KV_Range_FullMethodName, wholeRange(), false, stopped).close()
+		var (
+			reading          sync.WaitGroup
+			got              *pb.RangeResponse
+			txn              *pb.TxnResponse
+			rangeErr, txnErr error
+		)
+		reading.Go(func() { got, rangeErr = pb.NewKVClient(p.heavy).Range(p.heavy.ctx, wholeRange()) })
+		reading.Go(func() {
+			txn, txnErr = pb.NewKVClient(p.heavy).Txn(p.heavy.ctx, &pb.TxnRequest{
+				Compare: []*pb.Compare{{Key: crowdKey(0), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{}}},
+				Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: crowdKey(0)}}}},
+				Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: wholeRange()}}},
+			})
+		})
+		time.Sleep(100 * time.Millisecond)
+		for range 3 {
+			p.writeKeys()
+		}
+		reading.Wait()
+		assert.Equal(p.t, nil, errors.Join(rangeErr, txnErr))
+		for _, kvs := range [][]*mvccpb.KeyValue{got.Kvs, txn.Responses[0].GetResponseRange().Kvs} {
+			assert.T(p.t, len(kvs) == p.keys && kvs[0].ModRevision == p.firstRev, len(kvs))
+		}
 	})
 }
 

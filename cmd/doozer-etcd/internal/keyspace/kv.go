@@ -190,8 +190,11 @@ func (s *Store) Execute(ctx context.Context, q *pb.TxnRequest) (*pb.TxnResponse,
 		}
 
 		if at, ok := client.FailedAt(err); ok && expected.onlyReads(q) {
-			// Answer from the revision at which the comparison failed.
-			return s.answerFrom(ctx, at, 0, q, expected)
+			// Answer from the revision at which the comparison failed. That revision can leave the history while
+			// the read waits for its turn. Nothing is written yet, so the transaction then starts again.
+			if answer, err := s.answerFrom(ctx, at, 0, q, expected); !errors.Is(err, client.ErrTooLate) {
+				return answer, err
+			}
 		}
 	}
 

@@ -188,8 +188,15 @@ func (rq *request) listGone(v visible.View, dir, tag string) *proto.GoneList {
 
 // targetGroup is an instance of a service, in the form of Prometheus' HTTP service discovery.
 type targetGroup struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
+	Targets [1]string    `json:"targets"`
+	Labels  targetLabels `json:"labels"`
+}
+
+// targetLabels has the labels of a targetGroup.
+type targetLabels struct {
+	Instance string `json:"__meta_doozer_instance"`
+	Service  string `json:"__meta_doozer_service"`
+	Tags     string `json:"__meta_doozer_tags,omitempty"`
 }
 
 // servePrometheusSD serves the registered instances of all services, or of one service. It reads
@@ -243,9 +250,9 @@ func (rq *request) servePrometheusSD() error {
 // newTargetGroup returns the target group of an instance. Its label for tags has commas around each
 // tag, so that a pattern such as .*,eu,.* finds the tag eu.
 func newTargetGroup(f services.File) *targetGroup {
-	labels := map[string]string{"__meta_doozer_service": f.Service, "__meta_doozer_instance": f.ID}
+	labels := targetLabels{Instance: f.ID, Service: f.Service}
 	if len(f.Instance.Tags) > 0 {
-		labels["__meta_doozer_tags"] = "," + strings.Join(f.Instance.Tags, ",") + ","
+		labels.Tags = "," + strings.Join(f.Instance.Tags, ",") + ","
 	}
-	return &targetGroup{[]string{f.Instance.String()}, labels}
+	return &targetGroup{[1]string{f.Instance.String()}, labels}
 }

@@ -68,6 +68,8 @@ type conn struct {
 	source    atomic.Pointer[byte]
 	partBegan atomic.Int64 // when the write of the answer's current chunk began, in nanoseconds since connSet.began
 
+	sendsContent atomic.Bool // the unread bytes take no memory of their own: see contentWriter
+
 	acked   atomic.Uint64 // the bytes that the client had acknowledged at the latest check
 	ackedAt atomic.Int64  // when a check last saw acked grow, in nanoseconds since connSet.began
 }

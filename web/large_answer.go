@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
@@ -40,11 +41,11 @@ func (b *pieces) Write(p []byte) (int, error) {
 }
 
 // size returns the bytes that the pieces take in memory.
-func (b *pieces) size() (bytes int) {
+func (b *pieces) size() (size int) {
 	for _, piece := range b.list {
-		bytes += cap(piece)
+		size += cap(piece)
 	}
-	return bytes
+	return size
 }
 
 // drain passes the pieces to write, and drops each one afterwards.
@@ -128,4 +129,28 @@ func (w *pacedWriter) Write(p []byte) (written int, err error) {
 		written, w.allowed = written+n, w.allowed-n
 	}
 	return written, err
+}
+
+// contentWriter lets http.ServeContent send an asset or a value without a buffer for each client. Such an answer
+// takes no memory of its own: an asset is constant, and the request's view is charged for a replaced value.
+type contentWriter struct {
+	http.ResponseWriter
+	conn    *conn // nil if another HTTP server owns the connection
+	content []byte
+	reader  *bytes.Reader // the reader of content that ServeContent has
+}
+
+// ReadFrom implements io.ReaderFrom.
+func (w *contentWriter) ReadFrom(r io.Reader) (int64, error) {
+	part, ok := r.(*io.LimitedReader)
+	if !ok || part.R != w.reader { // The answer has several ranges.
+		return io.Copy(w.ResponseWriter, r)
+	}
+	if w.conn != nil {
+		w.conn.sendsContent.Store(true)
+		defer w.conn.sendsContent.Store(false)
+	}
+	rest := w.content[len(w.content)-w.reader.Len():]
+	n, err := w.Write(rest[:min(part.N, int64(len(rest)))])
+	return int64(n), err
 }

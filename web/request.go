@@ -99,13 +99,13 @@ func (rq *request) hasLeft() bool {
 // nothing, and so needs no turn.
 func (rq *request) sendBytes(content []byte, mediaType, etag string) error {
 	rq.turn.end()
-	w := rq.w
+	w := &contentWriter{rq.w, connOf(rq.r), content, bytes.NewReader(content)}
 	if len(content) > chunk {
-		w = &pacedWriter{ResponseWriter: w}
+		w.ResponseWriter = &pacedWriter{ResponseWriter: rq.w}
 	}
 	rq.w.Header().Set("Content-Type", mediaType)
 	rq.w.Header().Set("ETag", etag)
-	http.ServeContent(w, rq.r, "", time.Time{}, bytes.NewReader(content))
+	http.ServeContent(w, rq.r, "", time.Time{}, w.reader)
 	return nil
 }
 

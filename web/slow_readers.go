@@ -75,7 +75,7 @@ func (s *Server) reportReaders() {
 			c.cut()
 			continue
 		}
-		if c.memory.Reading() > 0 { // A turn has reserved the answer.
+		if c.memory.Reading() > 0 || c.sendsContent.Load() { // A turn has reserved the answer, or it needs no memory.
 			unread = 0
 		}
 		readers = append(readers, api.Backlog{

@@ -11,6 +11,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/bmizerany/assert"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/apitest"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
 )
@@ -243,6 +245,47 @@ func TestSlowReadersFinish(t *testing.T) {
 			assert.Equal(t, int64(0), s.cfg.Counts.Ended.Unread.Load(), address)
 		})
 	}
+}
+
+// An asset or a value is in memory once, so any number of slow clients can read it.
+func TestSlowReadersOfContentFinish(t *testing.T) {
+	for _, address := range []string{"/v1/openapi.json", "/v1/files/a"} {
+		synctest.Test(t, func(t *testing.T) {
+			const readers = 20
+			w := newWriter(t, store.Config{})
+			w.set("/a", strings.Repeat("x", 2*chunk))
+			cfg := withLimits(w, 99, 4*chunk)
+			cfg.Node.(*apitest.Node).Most.Requests = readers
+			_, l := serveOnPipes(t, cfg)
+			var wg sync.WaitGroup
+			for range readers {
+				c := askOnPipe(t, l, "GET", address, "")
+				wg.Go(func() {
+					resp := answerOn(t, slowLink{c})
+					if n, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+						t.Errorf("%s: status %d, %d bytes: %v", address, resp.StatusCode, n, err)
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+}
+
+// A client can ask for one range of a value, or for several.
+func TestRangesOfValue(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/a", "0123456789")
+	_, l := serveOnPipes(t, configOf(w.Store))
+	ask := func(ranges string) string {
+		c := l.dial()
+		defer c.Close()
+		fmt.Fprintf(c, "GET /v1/files/a HTTP/1.1\r\nHost: localhost\r\nRange: bytes=%s\r\n\r\n", ranges)
+		return body(t, answerOn(t, c))
+	}
+	assert.Equal(t, []string{"234", "789", "0123456789"}, []string{ask("2-4"), ask("-3"), ask("-99")})
+	parts := ask("1-2,6-7")
+	assert.T(t, strings.Contains(parts, "\r\n12\r\n") && strings.Contains(parts, "\r\n67\r\n"), parts)
 }
 
 // A client that reads nothing loses its connection, also if the node has memory to spare.

@@ -164,7 +164,7 @@ func TestTreeOfPageTakesTurns(t *testing.T) {
 		s, l := serveOnPipes(t, configOf(w.Store))
 		release := takeAllTurns(t, s)
 		events := answerOn(t, askOnPipe(t, l, "GET", "/events", "")).Body
-		p, done := &page{reader: reader{in: bufio.NewReader(events)}, tree: map[string]string{}}, make(chan error)
+		p, done := &page{in: bufio.NewReader(events), tree: map[string]string{}}, make(chan error)
 		go func() { done <- p.commit() }()
 		synctest.Wait()
 		assert.Equal(t, 1, s.limits.Ledger.WaitingReads())

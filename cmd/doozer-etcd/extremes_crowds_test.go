@@ -47,7 +47,7 @@ const (
 	crowdMemory = 48 << 20  // the gateway's share of the memory
 	crowdReads  = 160 << 20 // about the most that a crowd asks for
 	keyCost     = 2000      // a key takes about as long as so many bytes of a value
-	crowdWindow = 16 << 10  // what the network buffers for a client
+	crowdWindow = 16 << 10  // the size of the network's buffer for a client
 	stopped     = -1        // the rate of a client that reads nothing
 
 	sceneTime = 8 * time.Second  // how long a crowd stays at least; a stalled client can be disconnected meanwhile

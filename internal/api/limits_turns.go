@@ -53,7 +53,7 @@ func (b readBytes) sum() int64 { return b[sharedPool] + b[oversizePool] }
 type userReads struct {
 	bytes    readBytes
 	building int
-	waiting  list.List     // of *Turn, oldest first
+	waiting  list.List     // the waiting reads as *Turn, oldest first
 	inLine   *list.Element // the account's place in allReads.line, while a read waits
 }
 
@@ -62,7 +62,7 @@ type allReads struct {
 	bytes     readBytes
 	maxBuilds int       // how many reads of one user may build at a time
 	waiting   int       // the number of waiting reads
-	line      list.List // of *account: the users with a waiting read, the next one first
+	line      list.List // the users with a waiting read as *account, the next one first
 }
 
 // defaultMaxBuilds keeps all processors busy, also while some reads wait for the disk.

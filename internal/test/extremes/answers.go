@@ -16,7 +16,7 @@ type Answers struct {
 	mostBytes int64  // the connections stop reading when they have read so much together; 0: no limit
 	onRead    func() // if not nil, it is called after each read from the network
 
-	all, accepted, bytes atomic.Int64 // of answers, and of their parts
+	all, accepted, bytes atomic.Int64 // counts of answers and of their parts
 
 	ended   atomic.Int64 // requests whose last answer has arrived
 	closed  atomic.Int64 // connections that the node has closed

@@ -23,7 +23,7 @@ const (
 type fleet struct {
 	programs int
 	overHTTP bool
-	watches  int // of each program
+	watches  int // the number of watches of each program
 	loads    int // the number of files that each program reads first
 	glob     string
 	pause    time.Duration // between the starts of two programs

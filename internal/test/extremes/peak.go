@@ -23,7 +23,7 @@ type peakMeter struct {
 	cluster *Cluster
 	conns   int
 	polls   atomic.Int64
-	steps   atomic.Int64 // of all goroutines so far
+	steps   atomic.Int64 // the steps of all goroutines so far
 
 	// mu holds back the polling goroutines during a collection.
 	mu        sync.Mutex

@@ -18,7 +18,7 @@ const servicesDir = "/services"
 // population describes the files that a cluster has before its program.
 type population struct {
 	files, instances int // in Dir, and in servicesDir
-	valueBytes       int // of a file in Dir
+	valueBytes       int // the size of the value of a file in Dir
 	groups           int // the number of directories over which the files are spread, and of services
 }
 

@@ -46,6 +46,15 @@ func (t *readTurn) await(ctx context.Context, bytes int) (err error) {
 	return nil
 }
 
+// try is await for a read that must not wait. It reports whether the read has its turn.
+func (t *readTurn) try(bytes int) (ok bool) {
+	t.end()
+	if t.turn, ok = t.memory.TryTurn(bytes); ok {
+		t.reserved = bytes
+	}
+	return ok
+}
+
 // built lets the user's next read build. Only bytes stay reserved.
 func (t *readTurn) built(bytes int) { t.turn.Built(bytes) }
 
@@ -88,13 +97,7 @@ func (rq *request) tryTurn(bytes int) (ok bool, _ error) {
 		return false, err
 	}
 	rq.allowWait(treeTimeout) // This covers the wait and the work. Then pacedWriter sets the deadlines.
-	return rq.turn.await(endedContext(), bytes) == nil, nil
-}
-
-func endedContext() context.Context {
-	ctx, end := context.WithCancel(context.Background())
-	end()
-	return ctx
+	return rq.turn.try(bytes), nil
 }
 
 // queueForTurn waits for a turn until turnWait is over, the client leaves, or the server shuts down.

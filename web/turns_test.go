@@ -65,9 +65,9 @@ func takeAllTurns(t *testing.T, s *Server) (release func()) {
 	var h api.Holder
 	s.limits.Ledger.Assign(&h, api.OwnerOf("", netip.Addr{}))
 	var turns []*api.Turn
-	for ended := endedContext(); ; {
-		turn, err := h.AwaitTurn(ended, 1)
-		if err != nil {
+	for {
+		turn, ok := h.TryTurn(1)
+		if !ok {
 			break
 		}
 		turns = append(turns, turn)

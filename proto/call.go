@@ -68,6 +68,8 @@ type Call struct {
 	// These fields have no bits in Has.
 	Holder    Request_Holder
 	Instances bool
+	Program   []byte
+	Mirror    []byte
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -150,6 +152,10 @@ func (c *Call) Decode(frame []byte) error {
 			c.Holder = Request_Holder(r.Varint())
 		case 35:
 			c.Instances = r.Varint() != 0
+		case 36:
+			c.Program = r.Bytes()
+		case 37:
+			c.Mirror = r.Bytes()
 		default:
 			continue
 		}

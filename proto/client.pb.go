@@ -44,7 +44,7 @@ const (
 	Request_CANCEL   Request_Verb = 10 // other_tag: the request to end. Nothing arrives for it after the response. A cancelled write can still happen
 	Request_GETDIR   Request_Verb = 14 // path -> a response for each name: path; flags VALID. Then one with DONE. Errors: NOENT, NOTDIR
 	Request_STAT     Request_Verb = 16 // path -> len, rev: -2 for a directory, 0 for a missing file
-	Request_SELF     Request_Verb = 20 // -> value: the id of the node
+	Request_SELF     Request_Verb = 20 // -> value: the id of the node; with full, len: its APILevel
 	Request_PEER     Request_Verb = 32 // for connections between nodes: see peer.proto
 	Request_TXN      Request_Verb = 33 // steps -> rev: of all changes. Errors: as SET
 	Request_STATUS   Request_Verb = 34 // -> value: the state of the node and the members, as JSON: see status.go. Errors: READONLY while the node stops
@@ -58,6 +58,8 @@ const (
 	Request_FOLLOW   Request_Verb = 42 // as WATCH, with paths as in LIST -> first rev: after which the changes begin; flags VALID. With limit 1, as WAIT
 	Request_REGISTER Request_Verb = 43 // path: of an instance, session, value: a Registration -> rev, value: a RegistrationState. Both are JSON: see registration.go
 	Request_DRAIN    Request_Verb = 44 // value: a DrainRequest -> rev, value: a DrainResult. Both are JSON: see drain.go
+	Request_WATCHERS Request_Verb = 45 // value: a WatchersQuery -> responses with value: a Watchers; flags VALID. Then one with DONE. See watchers.proto
+	Request_REPORT   Request_Verb = 46 // other_tag: a watch with Request.mirror, value: a MirrorReport. Only a refusal has a response
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -91,6 +93,8 @@ var (
 		42: "FOLLOW",
 		43: "REGISTER",
 		44: "DRAIN",
+		45: "WATCHERS",
+		46: "REPORT",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -121,6 +125,8 @@ var (
 		"FOLLOW":   42,
 		"REGISTER": 43,
 		"DRAIN":    44,
+		"WATCHERS": 45,
+		"REPORT":   46,
 		"ACCESS":   99,
 	}
 )
@@ -580,25 +586,27 @@ func (Response_Err) EnumDescriptor() ([]byte, []int) {
 type Response_Flag int32
 
 const (
-	Response_VALID       Response_Flag = 1  // the response contains data
-	Response_DONE        Response_Flag = 2  // the last response to the request
-	Response_SET_EVENT   Response_Flag = 4  // a file was set
-	Response_DEL_EVENT   Response_Flag = 8  // a file was deleted
-	Response_MORE        Response_Flag = 16 // more changes with the same revision follow
-	Response_DURABLE     Response_Flag = 32 // a write with Request.durable, or all that such a WALK shows, is on disk at a majority of the journals
-	Response_REASON_KEPT Response_Flag = 64 // a write with Request.reason has made no change that lacks it
+	Response_VALID       Response_Flag = 1   // the response contains data
+	Response_DONE        Response_Flag = 2   // the last response to the request
+	Response_SET_EVENT   Response_Flag = 4   // a file was set
+	Response_DEL_EVENT   Response_Flag = 8   // a file was deleted
+	Response_MORE        Response_Flag = 16  // more changes with the same revision follow
+	Response_DURABLE     Response_Flag = 32  // a write with Request.durable, or all that such a WALK shows, is on disk at a majority of the journals
+	Response_REASON_KEPT Response_Flag = 64  // a write with Request.reason has made no change that lacks it
+	Response_ASK         Response_Flag = 128 // the watch has sent all changes up to rev, and the node asks its mirror for a REPORT
 )
 
 // Enum value maps for Response_Flag.
 var (
 	Response_Flag_name = map[int32]string{
-		1:  "VALID",
-		2:  "DONE",
-		4:  "SET_EVENT",
-		8:  "DEL_EVENT",
-		16: "MORE",
-		32: "DURABLE",
-		64: "REASON_KEPT",
+		1:   "VALID",
+		2:   "DONE",
+		4:   "SET_EVENT",
+		8:   "DEL_EVENT",
+		16:  "MORE",
+		32:  "DURABLE",
+		64:  "REASON_KEPT",
+		128: "ASK",
 	}
 	Response_Flag_value = map[string]int32{
 		"VALID":       1,
@@ -608,6 +616,7 @@ var (
 		"MORE":        16,
 		"DURABLE":     32,
 		"REASON_KEPT": 64,
+		"ASK":         128,
 	}
 )
 
@@ -679,6 +688,8 @@ type Request struct {
 	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`           // asks GET to leave out the value
 	Holder        *Request_Holder        `protobuf:"varint,34,opt,name=holder,enum=doozer.Request_Holder" json:"holder,omitempty"` // of a write
 	Instances     *bool                  `protobuf:"varint,35,opt,name=instances" json:"instances,omitempty"`                      // of LIST and FOLLOW: each file has Response.instance
+	Program       *string                `protobuf:"bytes,36,opt,name=program" json:"program,omitempty"`                           // of WATCH, WAIT and FOLLOW: the sender, as in "shop[311]@web7", for WATCHERS
+	Mirror        *string                `protobuf:"bytes,37,opt,name=mirror" json:"mirror,omitempty"`                             // of WATCH and FOLLOW: the watch feeds the mirror with this random id, which answers the flag ASK
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -907,6 +918,20 @@ func (x *Request) GetInstances() bool {
 		return *x.Instances
 	}
 	return false
+}
+
+func (x *Request) GetProgram() string {
+	if x != nil && x.Program != nil {
+		return *x.Program
+	}
+	return ""
+}
+
+func (x *Request) GetMirror() string {
+	if x != nil && x.Mirror != nil {
+		return *x.Mirror
+	}
+	return ""
 }
 
 // Instance is the value of a file, read as the registration of a server.
@@ -1429,7 +1454,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\xcf\b\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\x9b\t\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1460,7 +1485,9 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x06reason\x18  \x01(\fR\x06reason\x12\x19\n" +
 	"\bno_value\x18! \x01(\bR\anoValue\x12.\n" +
 	"\x06holder\x18\" \x01(\x0e2\x16.doozer.Request.HolderR\x06holder\x12\x1c\n" +
-	"\tinstances\x18# \x01(\bR\tinstances\"\xb8\x02\n" +
+	"\tinstances\x18# \x01(\bR\tinstances\x12\x18\n" +
+	"\aprogram\x18$ \x01(\tR\aprogram\x12\x16\n" +
+	"\x06mirror\x18% \x01(\tR\x06mirror\"\xd2\x02\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1494,7 +1521,10 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
 	"\x06FOLLOW\x10*\x12\f\n" +
 	"\bREGISTER\x10+\x12\t\n" +
-	"\x05DRAIN\x10,\x12\n" +
+	"\x05DRAIN\x10,\x12\f\n" +
+	"\bWATCHERS\x10-\x12\n" +
+	"\n" +
+	"\x06REPORT\x10.\x12\n" +
 	"\n" +
 	"\x06ACCESS\x10c\"/\n" +
 	"\x06Holder\x12\x0e\n" +
@@ -1554,7 +1584,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x04LESS\x10\x01\x12\t\n" +
 	"\x05EQUAL\x10\x02\x12\v\n" +
 	"\aGREATER\x10\x04\x12\a\n" +
-	"\x03NOT\x10\b\"\x80\a\n" +
+	"\x03NOT\x10\b\"\x8a\a\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12\x14\n" +
 	"\x05flags\x18\x02 \x01(\x05R\x05flags\x12\x10\n" +
@@ -1594,7 +1624,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x06NOTDIR\x10\x14\x12\t\n" +
 	"\x05ISDIR\x10\x15\x12\t\n" +
 	"\x05NOENT\x10\x16\x12\t\n" +
-	"\x05OTHER\x10\x7f\"a\n" +
+	"\x05OTHER\x10\x7f\"k\n" +
 	"\x04Flag\x12\t\n" +
 	"\x05VALID\x10\x01\x12\b\n" +
 	"\x04DONE\x10\x02\x12\r\n" +
@@ -1602,7 +1632,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\tDEL_EVENT\x10\b\x12\b\n" +
 	"\x04MORE\x10\x10\x12\v\n" +
 	"\aDURABLE\x10 \x12\x0f\n" +
-	"\vREASON_KEPT\x10@B\x1cZ\x1agithub.com/ha/doozer/proto"
+	"\vREASON_KEPT\x10@\x12\b\n" +
+	"\x03ASK\x10\x80\x01B\x1cZ\x1agithub.com/ha/doozer/proto"
 
 var (
 	file_doozer_client_proto_rawDescOnce sync.Once

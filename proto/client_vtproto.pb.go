@@ -46,6 +46,24 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Mirror != nil {
+		i -= len(*m.Mirror)
+		copy(dAtA[i:], *m.Mirror)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(*m.Mirror)))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xaa
+	}
+	if m.Program != nil {
+		i -= len(*m.Program)
+		copy(dAtA[i:], *m.Program)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(*m.Program)))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xa2
+	}
 	if m.Instances != nil {
 		i--
 		if *m.Instances {
@@ -859,6 +877,14 @@ func (m *Request) SizeVT() (n int) {
 	}
 	if m.Instances != nil {
 		n += 3
+	}
+	if m.Program != nil {
+		l = len(*m.Program)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Mirror != nil {
+		l = len(*m.Mirror)
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n

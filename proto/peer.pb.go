@@ -107,10 +107,11 @@ type Hello struct {
 	Offers        *TreeState `protobuf:"bytes,26,opt,name=offers,proto3" json:"offers,omitempty"`                                     // of a sender without a tree: the state that it offers
 	Base          *Base      `protobuf:"bytes,27,opt,name=base,proto3" json:"base,omitempty"`                                         // in requests for a snapshot: a tree that the sender has
 	// The sender's clocks, in nanoseconds since 1970: see peer/internal/clock.
-	Clock         int64     `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"`      // that of its machine
-	Time          int64     `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`        // the time of its cluster; 0 if it knows none yet
-	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"` // of an operator, for the receiver
-	Clients       bool      `protobuf:"varint,50,opt,name=clients,proto3" json:"clients,omitempty"`  // this connection requests the load of the receiver's clients: see peer/load.go
+	Clock         int64     `protobuf:"varint,40,opt,name=clock,proto3" json:"clock,omitempty"`       // that of its machine
+	Time          int64     `protobuf:"varint,41,opt,name=time,proto3" json:"time,omitempty"`         // the time of its cluster; 0 if it knows none yet
+	Decision      *Decision `protobuf:"bytes,42,opt,name=decision,proto3" json:"decision,omitempty"`  // of an operator, for the receiver
+	Clients       bool      `protobuf:"varint,50,opt,name=clients,proto3" json:"clients,omitempty"`   // this connection requests the load of the receiver's clients: see peer/load.go
+	Watchers      bool      `protobuf:"varint,51,opt,name=watchers,proto3" json:"watchers,omitempty"` // this connection carries one WatchersCall: see peer/watchers.go
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +338,13 @@ func (x *Hello) GetDecision() *Decision {
 func (x *Hello) GetClients() bool {
 	if x != nil {
 		return x.Clients
+	}
+	return false
+}
+
+func (x *Hello) GetWatchers() bool {
+	if x != nil {
+		return x.Watchers
 	}
 	return false
 }
@@ -1544,7 +1552,7 @@ var File_doozer_peer_proto protoreflect.FileDescriptor
 
 const file_doozer_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x11doozer/peer.proto\x12\x06doozer\"\x92\x06\n" +
+	"\x11doozer/peer.proto\x12\x06doozer\"\xae\x06\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -1574,7 +1582,8 @@ const file_doozer_peer_proto_rawDesc = "" +
 	"\x05clock\x18( \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04time\x18) \x01(\x03R\x04time\x12,\n" +
 	"\bdecision\x18* \x01(\v2\x10.doozer.DecisionR\bdecision\x12\x18\n" +
-	"\aclients\x182 \x01(\bR\aclientsJ\x04\b\x16\x10\x17\"\xc9\x01\n" +
+	"\aclients\x182 \x01(\bR\aclients\x12\x1a\n" +
+	"\bwatchers\x183 \x01(\bR\bwatchersJ\x04\b\x16\x10\x17\"\xc9\x01\n" +
 	"\bDecision\x12\x18\n" +
 	"\ajournal\x18\x01 \x01(\tR\ajournal\x12\x12\n" +
 	"\x04tree\x18\x02 \x01(\tR\x04tree\x12\x16\n" +

@@ -46,6 +46,18 @@ func (m *Hello) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Watchers {
+		i--
+		if m.Watchers {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x3
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.Clients {
 		i--
 		if m.Clients {
@@ -1476,6 +1488,9 @@ func (m *Hello) SizeVT() (n int) {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	if m.Clients {
+		n += 3
+	}
+	if m.Watchers {
 		n += 3
 	}
 	n += len(m.unknownFields)

@@ -95,6 +95,15 @@ type Status struct {
 	Memory *MemoryShortage `json:"memory_shortage,omitempty"`
 	// SessionUse is nil unless the store is nearly full, and sessions take a tenth of it or more.
 	SessionUse *SessionUse `json:"session_use,omitempty"`
+	// Rejections counts the mirrors at this node that reject their files, the most frequent globs first.
+	Rejections []Rejection `json:"rejections,omitempty"`
+}
+
+// Rejection counts the mirrors of one glob that reject their files.
+type Rejection struct {
+	// Glob is empty in the last entry, which sums up further globs and those that the client may not see.
+	Glob    string `json:"glob,omitempty"`
+	Mirrors int    `json:"mirrors"`
 }
 
 // SessionUse says how much of the tree the sessions take.

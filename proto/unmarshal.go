@@ -49,3 +49,15 @@ func (m *SnapshotChunk) UnmarshalVT(b []byte) error { return merge(m, b) }
 
 // UnmarshalVT adds the fields in b to m.
 func (m *TreeState) UnmarshalVT(b []byte) error { return merge(m, b) }
+
+// UnmarshalVT adds the fields in b to m.
+func (m *WatchersQuery) UnmarshalVT(b []byte) error { return merge(m, b) }
+
+// UnmarshalVT adds the fields in b to m.
+func (m *Watchers) UnmarshalVT(b []byte) error { return merge(m, b) }
+
+// UnmarshalVT adds the fields in b to m.
+func (m *MirrorReport) UnmarshalVT(b []byte) error { return merge(m, b) }
+
+// UnmarshalVT adds the fields in b to m.
+func (m *WatchersCall) UnmarshalVT(b []byte) error { return merge(m, b) }

@@ -1,0 +1,185 @@
+// Package watchers interprets the lists of WATCHERS. It says whether the programs that follow some paths run a
+// revision, waits until they do, and sums up equal rows. The command line and the HTTP port share it.
+//
+// The nodes' side, which makes the lists, is package internal/api/followers.
+package watchers
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ha/doozer/proto"
+)
+
+// Outcome says whether a fleet runs a revision.
+type Outcome string
+
+// The outcomes. Only Pending can change by waiting.
+const (
+	Confirmed   Outcome = "confirmed"   // each follower has confirmed the revision, and all nodes have answered
+	Rejected    Outcome = "rejected"    // a mirror rejects the revision
+	Pending     Outcome = "pending"     // a mirror is behind, or may be about to connect again
+	Unconfirmed Outcome = "unconfirmed" // there is a plain watch, a mirror that has left, or a silent node
+	Nobody      Outcome = "nobody"      // no program follows the paths
+)
+
+const (
+	// askTime is how long a listing waits for the mirrors' answers.
+	askTime = time.Second
+	// pollTime is the longest time between two lists of Await, and pollPause the shortest.
+	pollTime  = 500 * time.Millisecond
+	pollPause = 100 * time.Millisecond
+	// returnTime is how long a mirror that has lost its node gets to appear at another one.
+	returnTime = 3 * time.Second
+)
+
+// Fleet is the followers of some paths, with their states at one revision.
+type Fleet struct {
+	Rev      int64
+	Watchers []*proto.Watcher
+	Silent   []*proto.SilentNode
+	Outcome  Outcome
+}
+
+// Look sends one query to a node.
+type Look func(context.Context, *proto.WatchersQuery) (*proto.Watchers, error)
+
+// List returns the followers of the paths, after it has asked the mirrors whether they run revision rev. If rev
+// is 0, it asks for the latest one.
+func List(ctx context.Context, look Look, paths []string, rev int64) (*Fleet, error) {
+	list, err := look(ctx, &proto.WatchersQuery{Paths: paths, Rev: rev, AskMs: askTime.Milliseconds()})
+	if err != nil {
+		return nil, err
+	}
+	return newFleet(list, returnTime), nil
+}
+
+// Count returns how many programs follow the paths, and whether all nodes have answered. It asks no mirror.
+func Count(ctx context.Context, look Look, paths []string) (programs int, isComplete bool, err error) {
+	list, err := look(ctx, &proto.WatchersQuery{Paths: paths})
+	if err != nil {
+		return 0, false, err
+	}
+	return countPrograms(list.Watchers), len(list.Silent) == 0, nil
+}
+
+// Change is a change for which Await waits.
+type Change struct {
+	Paths []string
+	Rev   int64     // 0: the latest revision at the start of the wait
+	Begun time.Time // when the write was sent; a mirror that leaves after that counts as gone
+}
+
+// Await lists the followers of a change until the outcome is no longer Pending. It passes each pending state to
+// progress, which may be nil. With an error, it also returns the last state, or nil if there was none.
+//
+// Await remembers each mirror that it has seen. So it names a mirror that has vanished together with its node.
+func Await(ctx context.Context, look Look, change Change, progress func(*Fleet)) (*Fleet, error) {
+	var last *Fleet
+	var lastAt time.Time
+	for {
+		asked := time.Now()
+		list, err := look(ctx, &proto.WatchersQuery{
+			Paths: change.Paths, Rev: change.Rev, AskMs: pollTime.Milliseconds(),
+			GoneMs: asked.Sub(change.Begun).Milliseconds() + 1,
+		})
+		if err != nil {
+			return last, err
+		}
+		now := time.Now()
+		if last != nil {
+			list.Watchers = withVanished(list.Watchers, last.Watchers, now.Sub(lastAt))
+		}
+		change.Rev, last, lastAt = list.Rev, newFleet(list, now.Sub(change.Begun)), now
+		if last.Outcome != Pending {
+			return last, nil
+		}
+		if progress != nil {
+			progress(last)
+		}
+		select {
+		case <-time.After(pollPause - now.Sub(asked)):
+		case <-ctx.Done():
+			return last, ctx.Err()
+		}
+	}
+}
+
+// withVanished adds to a list the mirrors that only an earlier list has, which is elapsed older.
+func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*proto.Watcher {
+	listed := make(map[identity]bool, len(list))
+	for _, w := range list {
+		listed[identityOf(w)] = true
+	}
+	for _, w := range earlier {
+		if w.Mirror == "" || listed[identityOf(w)] {
+			continue
+		}
+		gone := &proto.Watcher{
+			Program: w.Program, Addr: w.Addr, User: w.User, Glob: w.Glob, OneFile: w.OneFile, Node: w.Node,
+			Port: w.Port, Mirror: w.Mirror, Rev: w.Rev, State: proto.Watcher_GONE,
+		}
+		if w.State == proto.Watcher_GONE {
+			gone.SinceMs = w.SinceMs + elapsed.Milliseconds()
+		}
+		list = append(list, gone)
+	}
+	return list
+}
+
+// identity is the same for all watches that have fed one mirror.
+type identity struct{ user, mirror, glob string }
+
+func identityOf(w *proto.Watcher) identity { return identity{w.User, w.Mirror, w.Glob} }
+
+// newFleet returns the fleet of a list that was made at the time waited after the change.
+func newFleet(list *proto.Watchers, waited time.Duration) *Fleet {
+	f := &Fleet{Rev: list.Rev, Watchers: list.Watchers, Silent: list.Silent}
+	has := func(state proto.Watcher_State) bool {
+		return slices.ContainsFunc(f.Watchers, func(w *proto.Watcher) bool { return w.State == state })
+	}
+	mayReturn := func(w *proto.Watcher) bool {
+		return w.State == proto.Watcher_GONE && w.SinceMs < returnTime.Milliseconds()
+	}
+	switch {
+	case has(proto.Watcher_REJECTED):
+		f.Outcome = Rejected
+	case has(proto.Watcher_BEHIND), slices.ContainsFunc(f.Watchers, mayReturn), len(f.Silent) > 0 && waited < returnTime:
+		f.Outcome = Pending
+	case has(proto.Watcher_GONE), has(proto.Watcher_PLAIN), len(f.Silent) > 0:
+		f.Outcome = Unconfirmed
+	case len(f.Watchers) == 0:
+		f.Outcome = Nobody
+	default:
+		f.Outcome = Confirmed
+	}
+	return f
+}
+
+// Merge keeps one row for each mirror in the rows of all nodes. A mirror that has changed its node or its watch
+// can have several. The row of its youngest watch tells its state. Merge reuses the slice.
+func Merge(rows []*proto.Watcher) []*proto.Watcher {
+	merged, index := rows[:0], make(map[identity]int, len(rows))
+	for _, w := range rows {
+		i, isKnown := index[identityOf(w)]
+		switch {
+		case w.Mirror == "":
+			merged = append(merged, w)
+		case !isKnown:
+			index[identityOf(w)] = len(merged)
+			merged = append(merged, w)
+		case supersedes(w, merged[i]):
+			merged[i] = w
+		}
+	}
+	return merged
+}
+
+// supersedes reports whether row a of a mirror is more recent than row b.
+func supersedes(a, b *proto.Watcher) bool {
+	if aIsGone, bIsGone := a.State == proto.Watcher_GONE, b.State == proto.Watcher_GONE; aIsGone != bIsGone {
+		return bIsGone
+	}
+	return a.AgeMs < b.AgeMs
+}

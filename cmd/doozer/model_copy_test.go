@@ -24,12 +24,38 @@ type copyJob struct {
 	from, to string     // from is "" for an import
 	source   fileStates // of an import, by the paths in the target
 	since    int64      // of -unchanged-since, and of the source; 0: no guard
+	excluded string     // the name of a file or directory, for -exclude; "": none
+}
+
+// isExcluded reports whether a file of the target has the excluded name, or lies below it.
+func (j *copyJob) isExcluded(file string) bool {
+	return j.excluded != "" && strings.Contains(strings.TrimPrefix(file, j.to)+"/", "/"+j.excluded+"/")
+}
+
+// mayExclude sometimes adds -exclude to a job for a directory. The source keeps a file, since -delete
+// refuses an empty one.
+func (m *commandModel) mayExclude(j *copyJob) {
+	if !m.chance(30) {
+		return
+	}
+	j.excluded = oneOf(m, "x", "z", "sub", "w")
+	for _, state := range j.wanted(m.log) {
+		if state.exists() {
+			j.line = j.line.with("-exclude", j.excluded)
+			return
+		}
+	}
+	j.excluded = ""
 }
 
 func (j *copyJob) has(word string) bool { return slices.Contains(j.line.args, word) }
 
 // key is the same for a repetition.
-func (j *copyJob) key() string { return fmt.Sprintln(j.line.args[0], j.from, j.to, j.source) }
+func (j *copyJob) key() string {
+	source := maps.Clone(j.source)
+	maps.DeleteFunc(source, func(file string, _ fileState) bool { return j.isExcluded(file) })
+	return fmt.Sprintln(j.line.args[0], j.from, j.to, source)
+}
 
 // wanted returns the state that the job gives each file after the writes of a log, if it succeeds.
 // It leaves out the files of sessions.
@@ -57,6 +83,7 @@ func (j *copyJob) wanted(log writeLog) fileStates {
 		}
 	}
 
+	maps.DeleteFunc(want, func(file string, _ fileState) bool { return j.isExcluded(file) })
 	for file, state := range want {
 		if j.has("-n") && state.exists() && present[file].exists() {
 			want[file] = present[file]
@@ -94,6 +121,7 @@ func (m *commandModel) importFiles(user modelUser) {
 	if m.chance(40) {
 		j.line = j.line.with("-delete", "-trust-lines")
 	}
+	m.mayExclude(j)
 	m.runCopyJob(j)
 }
 
@@ -150,6 +178,9 @@ func (m *commandModel) copyFiles(user modelUser) {
 	j := m.anyTransfer(user, "cp")
 	if m.chance(50) && j.from == topDirOf(j.from) {
 		j.line = j.line.with("-delete")
+	}
+	if j.from == topDirOf(j.from) {
+		m.mayExclude(j)
 	}
 	m.runCopyJob(j)
 }
@@ -239,7 +270,11 @@ func (m *commandModel) checkCopied(j *copyJob, before writeLog, r runResult, wri
 		m.require(tree[file] == want[file] || mayKeepTTL, previewRule, "%s is %v, not %v", file, tree[file], want[file])
 	}
 	if j.has("cp") && j.has("-f") && (j.has("-delete") || j.from != topDirOf(j.from)) {
-		diff := m.run(commandLine{user: j.line.user, args: []string{"diff", j.from, j.to}}, faults{})
+		line := commandLine{user: j.line.user, args: []string{"diff", j.from, j.to}}
+		if j.excluded != "" {
+			line = line.with("-exclude", j.excluded)
+		}
+		diff := m.run(line, faults{})
 		m.require(diff.status == 0 && diff.stdout == "", previewRule, "diff finds %q", diff.stdout)
 	}
 }

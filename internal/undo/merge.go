@@ -22,6 +22,9 @@ type Merge struct {
 	Keep      bool // leave files that differ as they are
 	Sessions  SessionRule
 
+	// Excludes, if not nil, selects the present files that Delete spares. Files has none of their paths.
+	Excludes func(path string) bool
+
 	rewrites bool // also write the files that are equal already, as a move does
 }
 
@@ -30,7 +33,13 @@ type Merge struct {
 func (m *Merge) Plan(is Tree) (Plan, error) {
 	var paths []string
 	if m.Delete {
-		paths = allPaths(is, m.Files)
+		spared := m.excludedFiles(is)
+		paths = slices.DeleteFunc(allPaths(is, m.Files), func(path string) bool { return spared[path].Exists() })
+		if len(spared) > 0 {
+			if err := checkRoom(allPaths(m.Files, nil), spared); err != nil {
+				return Plan{}, fmt.Errorf("an excluded file is in the way: %w", err)
+			}
+		}
 	} else {
 		paths = allPaths(m.Files, nil)
 		if err := checkRoom(paths, is); err != nil {
@@ -78,6 +87,17 @@ func (m *Merge) Plan(is Tree) (Plan, error) {
 		p.Changes[i].depth = depthOf(m.Root)
 	}
 	return p, nil
+}
+
+// excludedFiles returns the files of t that m.Excludes selects.
+func (m *Merge) excludedFiles(t Tree) Tree {
+	excluded := make(Tree)
+	for path, f := range t {
+		if m.Excludes != nil && m.Excludes(path) {
+			excluded[path] = f
+		}
+	}
+	return excluded
 }
 
 // checkRoom returns an error if one of the paths cannot be a file in t, because the path is a directory

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/ha/doozer/client"
@@ -13,8 +14,11 @@ import (
 
 // Diff prints the unified diff from the files at or below a to the present files at or below b, and
 // reports whether they differ. a is read at revision *then, or at the present revision if then is nil.
-// asPatch selects the format for patch and git apply.
-func (cmd *Command) Diff(ctx context.Context, a, b string, then *int64, asPatch bool) (differs bool, err error) {
+// asPatch selects the format for patch and git apply. excludes selects, by their paths in b, the files to
+// leave out on both sides.
+func (cmd *Command) Diff(
+	ctx context.Context, a, b string, then *int64, asPatch bool, excludes func(path string) bool,
+) (differs bool, err error) {
 	x, y := &undo.Goal{Root: a}, &undo.Goal{Root: b}
 	if then != nil { // read a before b, because this read waits if *then is a future revision
 		err = x.ReadPresent(ctx, cmd.meteredSource(), *then)
@@ -34,6 +38,8 @@ func (cmd *Command) Diff(ctx context.Context, a, b string, then *int64, asPatch 
 		}
 	}
 
+	maps.DeleteFunc(x.Is, func(path string, _ undo.File) bool { return excludes(undo.Rebase(path, a, b)) })
+	maps.DeleteFunc(y.Is, func(path string, _ undo.File) bool { return excludes(path) })
 	p, err := planDiff(x, y)
 	if err != nil {
 		return false, err

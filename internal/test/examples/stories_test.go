@@ -69,7 +69,8 @@ func TestConfigurationStory(t *testing.T) {
 	s.prepare(`doozer put /prod/shop/extra x
 		doozer put /published/prod "$(sh promote.sh "$(doozer rev)" x 2>&1 | sed -n 's/.*-unchanged-since //p')"
 		sh promote.sh "$(doozer rev)" x
-		doozer diff -exit-code /prod/shop /staging/shop`)
+		doozer diff -exit-code -exclude secrets /prod/shop /staging/shop`)
+	s.do(step{"doozer get /staging/shop/secrets/db; echo; doozer get /prod/shop/secrets/db", "staging-password\n…prod-password"})
 
 	// "Without staging": an undone import is refused until the file's next edit.
 	s.prepare(`export DOOZER_CLIENT_FILE=ci.client

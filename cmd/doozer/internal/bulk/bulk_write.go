@@ -36,6 +36,7 @@ type bulkWrite struct {
 	files   []*plannedFile
 	skip    bool // keep existing files
 	leftOut leftOut
+	exclude excluder
 
 	progress io.Writer // receives the progress bar of writeEach; nil hides the bar
 

@@ -49,11 +49,22 @@ exactly what the preview has shown, give its revision to -r and
 - With either flag, session files are neither copied nor deleted.
 - Neither path may contain the other.
 - Nothing is written if you may not read the original of a file to delete.
+
+-exclude leaves files out on both sides: they are not shown, copied or deleted.
+
+    $ doozer cp -delete -f -exclude secrets -exclude '*.key' /staging /prod
+
+- A glob matches at any depth below the two directories, so db/password also
+  excludes /prod/eu/db/password. If it matches a directory, it excludes all
+  files below it.
+- A glob that begins with a slash is a whole path on either side. So
+  /staging/secrets also excludes /prod/secrets, but not /prod/eu/secrets.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var c copier
 		flags.BoolVar(&c.skip, "n", false, "keep existing files")
 		c.origin.AddFlags(flags)
+		c.exclude.addFlag(flags)
 		c.pushFlags.add(flags, "delete the files below <to> that <from> lacks", "a revision, such as that of the preview")
 		return c.copySubtree
 	},
@@ -97,6 +108,9 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 	if c.dir, err = undo.TargetOf(t.Path, args[1], t.Single); err != nil {
 		return explainTransfer(err)
 	}
+	if err := c.exclude.bindPaths(t.Path, c.dir); err != nil {
+		return err
+	}
 
 	c.files = slices.Grow(c.files, len(t.files))
 	for _, path := range t.sortedPaths() {
@@ -104,11 +118,21 @@ func (c *copier) copySubtree(ctx context.Context, inv *subcmd.Invocation, args [
 		if t.Single {
 			f.Session = "" // the copy of a single file outlives the original's session
 		}
-		c.addFile(undo.Rebase(path, t.Path, c.dir), path, f.Value, f.Session, f.Lifetime)
+		if to := undo.Rebase(path, t.Path, c.dir); !c.exclude.excludes(to) {
+			c.addFile(to, path, f.Value, f.Session, f.Lifetime)
+		}
 	}
 
 	c.origin.From, c.origin.To = t.Path, c.dir
 	c.mark = undo.NewMark(undo.Copy, t.Path, c.dir)
+	if err := c.writeCopies(ctx); err != nil {
+		return err
+	}
+	c.exclude.reportUnmatched(inv)
+	return nil
+}
+
+func (c *copier) writeCopies(ctx context.Context) error {
 	if !c.isPush() {
 		return c.writeFiles(ctx)
 	}
@@ -125,6 +149,8 @@ func (c *copier) checkPromotion() error {
 		return nil
 	case c.source.Single:
 		return fmt.Errorf("-delete is for directories: %s: %w", from, client.ErrNotDir)
+	case len(c.files) == 0 && len(c.source.files) > 0:
+		return validate.Errorf("all files of %s are excluded, so -delete would delete the rest of %s", from, c.dir)
 	case !slices.ContainsFunc(c.files, func(f *plannedFile) bool { return !hasSession(f) }):
 		return validate.Errorf("%s has only session files, so -delete would delete all of %s", from, c.dir)
 	default:

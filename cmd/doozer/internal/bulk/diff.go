@@ -28,6 +28,7 @@ path. With one of them, a single path is compared with its present state.
 - Values and TTLs count. Revisions and authors do not.
 - In a directory, session files are left out, as are files that you cannot see.
   The root omits /ctl.
+- -exclude leaves files out on both sides, as in "doozer cp".
 - Control characters are escaped, and a binary value shows only its length.
 - With -patch, values are exact, names are relative to the paths, and TTLs are
   left out.
@@ -37,14 +38,16 @@ path. With one of them, a single path is compared with its present state.
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		setsStatus := flags.Bool("exit-code", false, "exit with status 1 if there is a difference")
 		asPatch := flags.Bool("patch", false, "print the exact form for patch -p1 and git apply")
+		var exclude excluder
+		exclude.addFlag(flags)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return printDiff(ctx, inv, args, *setsStatus, *asPatch)
+			return printDiff(ctx, inv, args, &exclude, *setsStatus, *asPatch)
 		}
 	},
 	Complete: subcmd.ByPosition(subcmd.TreePath, subcmd.TreePath),
 }
 
-func printDiff(ctx context.Context, inv *subcmd.Invocation, args []string, setsStatus, asPatch bool) error {
+func printDiff(ctx context.Context, inv *subcmd.Invocation, args []string, exclude *excluder, setsStatus, asPatch bool) error {
 	a, b := args[0], args[len(args)-1]
 	if err := checkBothPaths(a, b); err != nil {
 		return err
@@ -52,8 +55,14 @@ func printDiff(ctx context.Context, inv *subcmd.Invocation, args []string, setsS
 	if len(args) == 1 && inv.Rev == nil {
 		return subcmd.UsageError("name a second path, or a time, as in: diff -at 1h " + a)
 	}
-	differs, err := newCommand(inv).Diff(ctx, a, subcmd.TrimSlash(b), inv.Rev, asPatch)
+	b = subcmd.TrimSlash(b)
+	if err := exclude.bindPaths(a, b); err != nil {
+		return err
+	}
+
+	differs, err := newCommand(inv).Diff(ctx, a, b, inv.Rev, asPatch, exclude.excludes)
 	if err == nil {
+		exclude.reportUnmatched(inv)
 		err = inv.Out.Flush() // report a write error instead of the exit status for a difference
 	}
 	if err == nil && differs && setsStatus {

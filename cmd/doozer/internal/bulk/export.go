@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -42,20 +43,26 @@ output (-), export writes one JSON object per line.
   files.
 - /ctl is exported only if <path> is in /ctl. An export of /, or to a directory,
   omits session files.
-- Without -f the target must be new or an empty directory. A file named "." or
-  ".." cannot be saved in a directory, and nothing is written then.
+- -exclude leaves files out, as in "doozer cp". The export records each glob, in
+  a line with "exclude" or in the file .doozer-exclude. So an import of it
+  spares those files, even with -delete.
+- Without -f the target must be new or an empty directory. A file named ".",
+  ".." or .doozer-exclude cannot be saved in a directory, and nothing is written
+  then.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var mode cli.FileMode
 		flags.Var(&mode, "mode", cli.FileModeHelp)
+		var exclude excluder
+		exclude.addFlag(flags)
 		return func(ctx context.Context, inv *subcmd.Invocation, args []string) error {
-			return exportFiles(ctx, inv, args[0], args[1], mode)
+			return exportFiles(ctx, inv, args[0], args[1], mode, &exclude)
 		}
 	},
 	Complete: subcmd.ByPosition(subcmd.TreePath, subcmd.LocalFile),
 }
 
-func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, mode cli.FileMode) error {
+func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, mode cli.FileMode, exclude *excluder) error {
 	if err := checkTarget(to, inv.Force); err != nil {
 		return err
 	}
@@ -63,6 +70,15 @@ func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, m
 	if err != nil {
 		return err
 	}
+	if t.Single {
+		t.Path = cmp.Or(t.Path[:strings.LastIndexByte(t.Path, '/')], "/")
+	}
+	if err := exclude.bindPaths(t.Path, t.Path); err != nil {
+		return err
+	}
+	maps.DeleteFunc(t.files, func(path string, _ undo.File) bool { return exclude.excludes(path) })
+	t.exclusions = exclude.toRecord(t.Path)
+	exclude.reportUnmatched(inv)
 
 	folder := to != "-" && !isLines(to)
 	// A local directory cannot record a file's session. An export of the root is for another cluster, where
@@ -84,9 +100,6 @@ func exportFiles(ctx context.Context, inv *subcmd.Invocation, from, to string, m
 		inv.Report("a directory does not keep the TTL of %s: a .jsonl file does", subcmd.FilesText(limited))
 	}
 
-	if t.Single {
-		t.Path = path.Dir(t.Path)
-	}
 	switch {
 	case to == "-":
 		return t.writeLines(cli.JSONOutput(inv.Out, inv.Terminal))
@@ -150,7 +163,22 @@ type exportedFile struct {
 	jsonlines.Body
 }
 
+// writeExclusions writes a line of JSON for each exclusion.
+func (t *sourceTree) writeExclusions(w io.Writer) error {
+	enc := jsonlines.NewEncoder(w)
+	for _, x := range t.exclusions {
+		if err := enc.Encode(x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeLines writes the export as JSON lines. The exclusions come first, so a truncated export has them.
 func (t *sourceTree) writeLines(w io.Writer) error {
+	if err := t.writeExclusions(w); err != nil {
+		return err
+	}
 	enc := jsonlines.NewEncoder(w)
 	for _, name := range t.sortedPaths() {
 		f := t.files[name]
@@ -170,7 +198,7 @@ func (t *sourceTree) writeLines(w io.Writer) error {
 func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
 	names := t.sortedPaths()
 	for _, name := range names {
-		if p := t.relativePath(name); path.Clean(p) != p {
+		if p := t.relativePath(name); path.Clean(p) != p || strings.Contains(p+"/", "/"+excludeFile+"/") {
 			return subcmd.ErrorLike(client.ErrBadPath, "nothing was written: %s: a local file cannot have that name; export to a .jsonl file", name)
 		}
 	}
@@ -184,6 +212,9 @@ func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.Fi
 	}
 	defer root.Close()
 
+	if err := t.writeExcludeFile(root, mode); err != nil {
+		return nothingWritten(err)
+	}
 	for i, name := range names {
 		err := subcmd.InterruptionError(ctx)
 		if err == nil {
@@ -193,7 +224,21 @@ func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.Fi
 			return fmt.Errorf("only %d of %s were written: %w", i, subcmd.FilesText(len(t.files)), err)
 		}
 	}
+	if len(t.exclusions) == 0 && !t.Single { // the directory now has the files that an earlier export has excluded
+		if err := root.Remove(excludeFile); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
 	return nil
+}
+
+// writeExcludeFile records the exclusions in a local directory, if there are any.
+func (t *sourceTree) writeExcludeFile(root *os.Root, mode cli.FileMode) error {
+	var text bytes.Buffer
+	if err := t.writeExclusions(&text); err != nil || text.Len() == 0 {
+		return err
+	}
+	return writeIn(root, excludeFile, mode, text.Bytes())
 }
 
 // writeIn writes a file. It does not open an existing file that is not regular, such as a pipe:

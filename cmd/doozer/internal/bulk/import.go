@@ -50,6 +50,8 @@ var ImportVerb = subcmd.Verb{
   first error, and can be repeated. The printed "doozer undo" covers all runs.
 - Skipped: .git, .hg, .svn, .bzr and .jj; locks and elections; and files whose
   session does not exist.
+- -exclude leaves files out on both sides, as in "doozer cp". The exclusions
+  that an export has recorded also apply.
 - A symbolic link is copied as its target, which must be inside the directory or
   tracked by the same git repository. So a link cannot publish a local secret.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
@@ -82,6 +84,7 @@ terminal, and prints the revision for the next -unchanged-since. See
 		im.texts.AddFlags(flags)
 		flags.BoolVar(&im.forceInvalid, "force-invalid", false, "let broken JSON or YAML replace a valid text")
 		im.addPushFlags(flags)
+		im.exclude.addFlag(flags)
 		return im.importFiles
 	},
 	Complete: subcmd.ByPosition(subcmd.LocalFile, subcmd.BarePath),
@@ -110,7 +113,7 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 		return err
 	}
 	im.Invocation, im.dir, im.under = inv, dir, strings.TrimSuffix(dir, "/")
-	if err := im.checkPushFlags(); err != nil {
+	if err := cmp.Or(im.checkPushFlags(), im.exclude.bindPaths(dir, dir)); err != nil {
 		return err
 	}
 
@@ -145,6 +148,7 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	if err != nil {
 		return err
 	}
+	im.exclude.reportUnmatched(inv)
 	if im.caveat != "" {
 		im.Report("%s", im.caveat)
 	}
@@ -185,6 +189,9 @@ func (im *importer) readDump(in io.ReadCloser, name string) error {
 	if !contents.HasText { // the export of an empty tree; checkComplete keeps it from deleting files
 		contents.Caveat = name + " is empty"
 	}
+	if err := im.exclude.addRecorded(im.Invocation, contents.Exclusions, im.dir); err != nil {
+		return err
+	}
 	im.takeContents(contents)
 	return nil
 }
@@ -218,8 +225,9 @@ func (im *importer) takeContents(c *foreign.Contents) {
 	im.caveat, im.hasNoEnd, im.hasEmptyPart = c.Caveat, c.HasNoEnd, c.HasEmptyPart
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
-		planned := im.addFile(im.under+f.Path, f.From, f.Value, f.Session, f.Lifetime)
-		planned.isDir = f.IsDir
+		if path := im.under + f.Path; !im.exclude.excludes(path) {
+			im.addFile(path, f.From, f.Value, f.Session, f.Lifetime).isDir = f.IsDir
+		}
 		c.Files[i] = nil
 	}
 }
@@ -257,7 +265,9 @@ func (im *importer) placeDirValues() error {
 			wrong.Add(fmt.Errorf("%s: %s has a value, but is a directory, too (-dir-value NAME writes the value to a file in it): %w",
 				f.from, subcmd.DirPrefix(f.Path), client.ErrNotDir))
 		default:
-			f.Path = subcmd.DirPrefix(f.Path) + im.dirValue
+			if f.Path = subcmd.DirPrefix(f.Path) + im.dirValue; im.exclude.excludes(f.Path) {
+				continue
+			}
 		}
 		kept = append(kept, f)
 	}

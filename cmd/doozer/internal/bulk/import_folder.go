@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/foreign"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/store"
@@ -77,6 +78,12 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 	r.open = append(r.open, place)
 	defer func() { r.open = r.open[:len(r.open)-1] }()
 
+	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == excludeFile }); i >= 0 {
+		if err := r.readExcludeFile(folder, place, dir, entries[i].Type()); err != nil {
+			return err
+		}
+		entries = slices.Delete(entries, i, i+1)
+	}
 	for _, entry := range entries {
 		if err := subcmd.InterruptionError(ctx); err != nil {
 			return err
@@ -87,6 +94,9 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 			continue
 		}
 		delete(r.emptyFolders, dir)
+		if r.exclude.excludes(path) {
+			continue
+		}
 
 		switch target, mode, err := r.resolveEntry(name, filepath.Join(place, entry.Name()), entry.Type()); {
 		case err != nil:
@@ -101,6 +111,31 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 		}
 	}
 	return nil
+}
+
+// readExcludeFile applies the exclusions that an export has recorded in a local directory. mode is the type
+// of excludeFile, and the other arguments are those of readEntries.
+func (r *folderReader) readExcludeFile(folder, place, dir string, mode fs.FileMode) error {
+	name := filepath.Join(folder, excludeFile)
+	_, mode, err := r.resolveEntry(name, filepath.Join(place, excludeFile), mode)
+	if err != nil {
+		return err
+	}
+	if !mode.IsRegular() {
+		return validate.Error(name + " is not a regular file")
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	// An empty file is the remainder of an export that has failed.
+	contents, err := foreign.Read(f, name)
+	if err != nil || len(contents.Files) > 0 || len(contents.Exclusions) == 0 {
+		return validate.Error(name + ` must have only lines such as {"exclude":"secrets"}, as "doozer export" writes them`)
+	}
+	return r.exclude.addRecorded(r.Invocation, contents.Exclusions, cmp.Or(dir, "/"))
 }
 
 // resolveEntry returns the real path and mode of a directory entry, following a symbolic link. It

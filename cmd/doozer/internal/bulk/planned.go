@@ -44,6 +44,7 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 // merge converts the files and flags into the input from which package undo plans the writes.
 func (p *bulkWrite) merge(rule undo.SessionRule) undo.Merge {
 	m := undo.Merge{Root: p.dir, Files: make(undo.Tree, len(p.files)), Overwrite: p.Force, Keep: p.skip, Sessions: rule}
+	m.Excludes = p.exclude.excludes
 	for _, f := range p.files {
 		m.Files[f.Path] = undo.File{Value: f.Value, Rev: undo.Unwritten, Lifetime: f.Lifetime, Session: f.Session}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ha/doozer/cmd/doozer/internal/foreign"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/undo"
@@ -15,7 +16,8 @@ type sourceTree struct {
 	*subcmd.Subtree
 	files undo.Tree
 
-	mayBePartial bool // the user's rules can hide files
+	mayBePartial bool                // the user's rules can hide files
+	exclusions   []foreign.Exclusion // the globs whose files an export has removed from files
 }
 
 // readToCopy reads a subtree for a copy or an export, with each file's TTL and session. The root omits

@@ -15,6 +15,7 @@ import (
 // Contents is the result of reading a source.
 type Contents struct {
 	Files        []*File // in the order of the source
+	Exclusions   []Exclusion
 	LeftOut      LeftOut
 	Caveat       string // a warning for the user about data that may be missing
 	HasText      bool   // the input has more than blanks
@@ -32,6 +33,13 @@ type File struct {
 	Session  string        // the session that owns the file, or ""
 	Lifetime time.Duration // the TTL, or 0 for none
 	IsDir    bool          // the entry is a directory in the source, where it can also have a value
+}
+
+// Exclusion is the line in which "doozer export" records a value of -exclude.
+type Exclusion struct {
+	Glob     string `json:"exclude"`
+	Exported string `json:"exported"` // the directory that was exported; "" stands for the import's target
+	From     string `json:"-"`        // the line's location in the source, for messages
 }
 
 // LeftOut counts the parts of a source that are missing from Contents.Files.

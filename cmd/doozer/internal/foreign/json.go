@@ -90,6 +90,10 @@ func (c *Contents) addLine(line []byte, where string) error {
 
 	switch {
 	case o.Path != "":
+	case o.exclusion.Glob != "":
+		o.exclusion.From = where
+		c.Exclusions = append(c.Exclusions, o.exclusion)
+		return nil
 	case o.key == "" || o.kvs != nil:
 		return c.addEtcdAnswer(line, &o)
 	default:
@@ -150,7 +154,8 @@ func (c *Contents) addEtcdAnswer(line []byte, o *importedObject) error {
 type importedObject struct {
 	Path, Event, Session string
 	jsonlines.Body
-	ttl *string
+	ttl       *string
+	exclusion Exclusion
 
 	key      string  // the key of a Consul or etcd entry, whose value is in base64
 	apiValue *string // the field "Value", as Consul's HTTP API spells it
@@ -171,6 +176,8 @@ func (o *importedObject) jsonFields() map[string]any {
 		"base64":          &o.Base64,
 		"session":         &o.Session,
 		"ttl":             &o.ttl,
+		"exclude":         &o.exclusion.Glob,
+		"exported":        &o.exclusion.Exported,
 		"Key":             &o.key,
 		"Value":           &o.apiValue,
 		"Session":         &o.Session,

@@ -74,7 +74,7 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(0, "doozer put /prod/shop/blocklist 10.6.6.6")
 	g.run(0, g.typed("git apply")+g.typed("Keep the hotfix")+stageAndPromote, "0 files written")
 	g.run(0, "git show HEAD:./config/blocklist", "10.6.6.6")
-	g.run(0, "doozer diff -exit-code /prod/shop /staging/shop")
+	g.run(0, "doozer diff -exit-code -exclude secrets /prod/shop /staging/shop")
 
 	cluster.Kill()
 	g.await("back soon", anyProblem)

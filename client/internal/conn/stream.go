@@ -120,6 +120,7 @@ type subscription struct {
 
 	isAcknowledged bool // the request is a FOLLOW, whose first answer says where it begins
 	beginsNow      bool // see Request.beginsNow
+	needsQuorum    bool // a node without quorum refuses the request, but another node may accept it
 }
 
 // NewStream opens a stream that ends with ctx. from is the cluster that the cursor's revisions are
@@ -207,6 +208,7 @@ func (s *Stream) sendOn(cn *Conn) error {
 	// every node would never end.
 	s.req.hedges = s.latest == nil
 	sub.isAcknowledged, sub.beginsNow = s.req.Verb == proto.Request_FOLLOW, s.req.beginsNow()
+	sub.needsQuorum = sub.beginsNow || s.req.Verb == proto.Request_WATCHERS
 	s.latest = sub
 	if s.state != streamEnded {
 		s.state = streamOpen
@@ -470,7 +472,7 @@ func (s *Stream) handleError(err error) {
 	case s.refusals == MaxRefusals-1:
 		s.endLocked(err)
 	case errors.Is(err, errs.Full), errors.Is(err, errs.TooLate) && s.cursor.MayMove(),
-		s.latest.beginsNow && IsAny(err, errs.NoQuorum, errs.Readonly):
+		s.latest.needsQuorum && IsAny(err, errs.NoQuorum, errs.Readonly):
 		s.state, s.err = streamRefused, err
 		s.refusals++
 	default:

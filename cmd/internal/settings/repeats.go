@@ -12,7 +12,7 @@ import (
 func refusesRepeat(name string) bool {
 	switch name {
 	// these select files or changes
-	case "glob", "user", "change", "since", "until", "from", "to", "r", "rev", "at", "time",
+	case "glob", "strip", "user", "change", "since", "until", "from", "to", "r", "rev", "at", "time",
 		"d", "snapshot", "restore", "restore-journal", "backup", "endpoints", // these select the data to read
 		"dns-user", "dns-dir", "prefer", "urls", // these select services or nodes
 		"unchanged-since", "restore-above", "check-secrets", "etcdflags", // these are safety checks, or can contain one

@@ -70,7 +70,8 @@ func TestConfigurationStory(t *testing.T) {
 		doozer put /published/prod "$(sh promote.sh "$(doozer rev)" x 2>&1 | sed -n 's/.*-unchanged-since //p')"
 		sh promote.sh "$(doozer rev)" x
 		doozer diff -exit-code -exclude secrets /prod/shop /staging/shop`)
-	s.do(step{"doozer get /staging/shop/secrets/db; echo; doozer get /prod/shop/secrets/db", "staging-password\n…prod-password"})
+	s.prepare(`test "$(doozer get -o raw /staging/shop/secrets/db)" = staging-password
+		test "$(doozer get -o raw /prod/shop/secrets/db)" = prod-password`)
 
 	// "Without staging": an undone import is refused until the file's next edit.
 	s.prepare(`export DOOZER_CLIENT_FILE=ci.client

@@ -499,6 +499,7 @@ func (p *bulkWrite) setPending(r putfiles.Result) {
 // leftOut records the parts of a source that are not imported.
 type leftOut struct {
 	session, flags, emptyDirs int
+	outside                   int      // keys outside the directory of -strip
 	beyondLimit               bool     // etcdctl's --limit has truncated the dump
 	versionControl            []string // skipped directories, such as .git
 }
@@ -510,6 +511,9 @@ func reportLeftOut(inv *subcmd.Invocation, l leftOut) {
 	}
 	if len(l.versionControl) > 0 {
 		inv.Report("left out version control data: %s", strings.Join(l.versionControl, ", "))
+	}
+	if l.outside > 0 {
+		inv.Report("left out, as they are outside the directory of -strip: %s", cli.Plural(l.outside, "key", "keys"))
 	}
 	if l.flags > 0 {
 		inv.Report("left out, because Doozer has no Consul flags: the flags of %s", cli.Plural(l.flags, "key", "keys"))

@@ -40,6 +40,7 @@ type excludeRule struct {
 	*excludeGlob
 	target string // the rule covers the paths at or below this one
 	side   string // the path that corresponds to target on the rule's side
+	inner  string // the directory between side and the target's files, which "import -strip" removes; or ""
 }
 
 func parseExcludeGlob(text string) (*excludeGlob, error) {
@@ -82,15 +83,17 @@ func (g *excludeGlob) canMatchIn(root string) bool {
 
 // excludes reports whether the rule excludes a path of the target.
 func (r excludeRule) excludes(file string) bool {
-	switch {
-	case !undo.Contains(r.target, file):
+	if !undo.Contains(r.target, file) {
 		return false
-	case path.IsAbs(r.text):
-		return r.covers(undo.Rebase(file, r.target, r.side))
-	case file == r.target: // the command is for a single file
-		return r.covers("/" + path.Base(r.side))
 	}
-	return r.covers(undo.Rebase(file, r.target, "/"))
+	switch relative := undo.Rebase(file, r.target, r.inner); {
+	case path.IsAbs(r.text):
+		return r.covers(undo.Rebase(relative, "/", r.side))
+	case relative == "": // the command is for a single file
+		return r.covers("/" + path.Base(r.side))
+	default:
+		return r.covers(relative)
+	}
 }
 
 // addFlag registers -exclude.
@@ -117,21 +120,26 @@ func (e *excluder) bindPaths(source, target string) error {
 				undo.Quote(g.text), strings.Join(sides, " and ")))
 		}
 		for _, side := range sides {
-			e.rules = append(e.rules, excludeRule{g, target, side})
+			e.rules = append(e.rules, excludeRule{g, target, side, ""})
 		}
 	}
 	return nil
 }
 
 // addRecorded applies the exclusions of an export that is imported to target.
-func (e *excluder) addRecorded(inv *subcmd.Invocation, recorded []foreign.Exclusion, target string) error {
+func (e *excluder) addRecorded(inv *subcmd.Invocation, recorded []foreign.Exclusion, target string, names foreign.Names) error {
 	for _, x := range recorded {
-		g, err := parseExcludeGlob(x.Glob)
-		side := cmp.Or(x.Exported, target)
+		glob, side := x.Glob, cmp.Or(x.Exported, target)
+		inner := names.Strip
+		if names.Escape { // "%" is the only character of Doozer's own names that -escape changes
+			escape := strings.NewReplacer("%", "%25").Replace
+			glob, side, inner = escape(glob), escape(side), escape(inner)
+		}
+		g, err := parseExcludeGlob(glob)
 		if err := cmp.Or(err, validate.Path(side, true)); err != nil {
 			return validate.Errorf("%s: %v", x.From, err)
 		}
-		e.rules = append(e.rules, excludeRule{g, target, side})
+		e.rules = append(e.rules, excludeRule{g, target, side, inner})
 		inv.Report("%s: the export had -exclude %s, so those files are neither written nor deleted",
 			x.From, undo.Quote(x.Glob))
 	}

@@ -55,6 +55,10 @@ var ImportVerb = subcmd.Verb{
 - A symbolic link is copied as its target, which must be inside the directory or
   tracked by the same git repository. So a link cannot publish a local secret.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
+  -escape percent-encodes other characters, and %, as in a URL: "a b" becomes
+  a%20b. An empty name becomes %. -exclude matches the escaped names.
+- -strip app imports only the keys below app, and without that directory: the
+  key app/port becomes <path>/port. It is not for a local directory.
 
 To keep <path> in sync with a source such as a git checkout, add -delete,
 -unchanged-since or both. import then lists the changes, with values only on a
@@ -81,6 +85,8 @@ terminal, and prints the revision for the next -unchanged-since. See
 		flags.BoolVar(&im.skip, "n", false, "keep existing files")
 		flags.StringVar(&im.dirValue, "dir-value", "",
 			"if a directory has a value, write it to a file with this `name`")
+		flags.Func("strip", "import only the keys below this `directory`, and remove it from their paths", im.setStrip)
+		flags.BoolVar(&im.names.Escape, "escape", false, "percent-encode the characters that a name cannot have")
 		im.texts.AddFlags(flags)
 		flags.BoolVar(&im.forceInvalid, "force-invalid", false, "let broken JSON or YAML replace a valid text")
 		im.addPushFlags(flags)
@@ -97,6 +103,7 @@ type importer struct {
 	dirValue string // -dir-value: the name of the file that receives a directory's own value
 	caveat   string // a warning that the source may be incomplete
 	texts    subcmd.TextCheck
+	names    foreign.Names // -strip and -escape
 
 	forceInvalid bool              // -force-invalid; -f cannot stand for it, because a script has that in every import
 	forceEmpty   bool              // -force-empty: -delete accepts an empty source or subdirectory
@@ -104,6 +111,15 @@ type importer struct {
 	hasNoEnd     bool              // the source's format has no end marker that would reveal truncation
 	hasEmptyPart bool              // the source has an answer of etcd without keys
 	emptyFolders map[string]string // the empty local subdirectories, by their paths in the tree
+}
+
+// setStrip parses -strip. Consul writes a directory as "app/", and Doozer as "/app".
+func (im *importer) setStrip(dir string) error {
+	if dir == "" {
+		return errors.New("the value has to be a directory of the source, such as app")
+	}
+	im.names.Strip = strings.TrimSuffix("/"+strings.TrimPrefix(dir, "/"), "/")
+	return nil
 }
 
 func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, args []string) error {
@@ -116,6 +132,7 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	if err := cmp.Or(im.checkPushFlags(), im.exclude.bindPaths(dir, dir)); err != nil {
 		return err
 	}
+	im.names.IsExcluded = func(path string) bool { return im.exclude.excludes(im.under + path) }
 
 	info, err := os.Stat(from)
 	switch {
@@ -124,6 +141,8 @@ func (im *importer) importFiles(ctx context.Context, inv *subcmd.Invocation, arg
 	case from == "-":
 		err = im.readDump(inv.ReadStdin(ctx), standardInput)
 	case err != nil:
+	case info.IsDir() && im.names.Strip != "":
+		err = subcmd.UsageError("-strip is not for a local directory: name its subdirectory as the source")
 	case info.IsDir():
 		err = im.readFolder(ctx, from)
 	default:
@@ -182,18 +201,17 @@ const standardInput = "standard input"
 // readDump adds the files of a dump, and closes it.
 func (im *importer) readDump(in io.ReadCloser, name string) error {
 	defer in.Close()
-	contents, err := foreign.Read(in, name)
+	contents, err := foreign.Read(in, name, im.names)
 	if err != nil {
 		return err
 	}
 	if !contents.HasText { // the export of an empty tree; checkComplete keeps it from deleting files
 		contents.Caveat = name + " is empty"
 	}
-	if err := im.exclude.addRecorded(im.Invocation, contents.Exclusions, im.dir); err != nil {
+	if err := im.exclude.addRecorded(im.Invocation, contents.Exclusions, im.dir, im.names); err != nil {
 		return err
 	}
-	im.takeContents(contents)
-	return nil
+	return im.takeContents(contents)
 }
 
 // progressEvery is the time between two messages while a ZooKeeper is read.
@@ -202,7 +220,7 @@ const progressEvery = 5 * time.Second
 // readZooKeeper adds the nodes of a running ZooKeeper.
 func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	shown := time.Now()
-	contents, err := foreign.ReadZooKeeper(ctx, address, func(nodes int) {
+	contents, err := foreign.ReadZooKeeper(ctx, address, im.names, func(nodes int) {
 		if time.Since(shown) >= progressEvery {
 			im.Report("%d nodes read so far", nodes)
 			shown = time.Now()
@@ -214,14 +232,18 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	im.takeContents(contents)
-	return nil
+	return im.takeContents(contents)
 }
 
 // takeContents moves the files of a source to the importer. It releases each original at once, so that a
 // large import is not in memory twice.
-func (im *importer) takeContents(c *foreign.Contents) {
-	im.leftOut = leftOut{session: c.LeftOut.OfSessions, flags: c.LeftOut.Flags, beyondLimit: c.LeftOut.BeyondLimit}
+func (im *importer) takeContents(c *foreign.Contents) error {
+	left := c.LeftOut
+	if left.Outside > 0 && len(c.Files)+left.OfSessions == 0 && !im.forceEmpty {
+		return validate.Errorf("the source has %s, but none below %s, the directory of -strip (-force-empty accepts that)",
+			cli.Plural(left.Outside, "key", "keys"), cli.PrintableText(im.names.Strip))
+	}
+	im.leftOut = leftOut{session: left.OfSessions, flags: left.Flags, outside: left.Outside, beyondLimit: left.BeyondLimit}
 	im.caveat, im.hasNoEnd, im.hasEmptyPart = c.Caveat, c.HasNoEnd, c.HasEmptyPart
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
@@ -230,6 +252,7 @@ func (im *importer) takeContents(c *foreign.Contents) {
 		}
 		c.Files[i] = nil
 	}
+	return nil
 }
 
 // placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does

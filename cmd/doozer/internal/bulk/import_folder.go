@@ -88,7 +88,8 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 		if err := subcmd.InterruptionError(ctx); err != nil {
 			return err
 		}
-		name, path := filepath.Join(folder, entry.Name()), dir+"/"+entry.Name()
+		renamed, _ := r.names.Rename("/" + entry.Name())
+		name, path := filepath.Join(folder, entry.Name()), dir+renamed
 		if isVersionControl(entry.Name()) {
 			r.leftOut.versionControl = append(r.leftOut.versionControl, name)
 			continue
@@ -131,11 +132,11 @@ func (r *folderReader) readExcludeFile(folder, place, dir string, mode fs.FileMo
 	defer f.Close()
 
 	// An empty file is the remainder of an export that has failed.
-	contents, err := foreign.Read(f, name)
+	contents, err := foreign.Read(f, name, foreign.Names{})
 	if err != nil || len(contents.Files) > 0 || len(contents.Exclusions) == 0 {
 		return validate.Error(name + ` must have only lines such as {"exclude":"secrets"}, as "doozer export" writes them`)
 	}
-	return r.exclude.addRecorded(r.Invocation, contents.Exclusions, cmp.Or(dir, "/"))
+	return r.exclude.addRecorded(r.Invocation, contents.Exclusions, cmp.Or(dir, "/"), r.names)
 }
 
 // resolveEntry returns the real path and mode of a directory entry, following a symbolic link. It

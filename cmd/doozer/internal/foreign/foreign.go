@@ -22,6 +22,7 @@ type Contents struct {
 	HasNoEnd     bool   // the input is JSON lines, whose truncation cannot be detected
 	HasEmptyPart bool   // the input has an answer of etcd without keys
 
+	names     Names
 	emptyKeys []*File // Consul and etcd keys with an empty value, which may be directories
 }
 
@@ -46,13 +47,14 @@ type Exclusion struct {
 type LeftOut struct {
 	OfSessions  int  // keys and nodes that belong to sessions of Consul or ZooKeeper
 	Flags       int  // Consul keys whose flags were dropped
+	Outside     int  // entries outside Names.Strip
 	BeyondLimit bool // etcd has more keys than it has sent
 }
 
 // Read reads a dump in any of the formats, which it tells by their beginning. name stands for the
 // input in messages. An error lists the entries that are wrong, as validate.Problems does.
-func Read(in io.Reader, name string) (*Contents, error) {
-	c := new(Contents)
+func Read(in io.Reader, name string, names Names) (*Contents, error) {
+	c := &Contents{names: names}
 	if err := c.readDump(textfile.NewReader(in), name); err != nil {
 		return nil, err
 	}

@@ -74,7 +74,7 @@ func TestRead(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			contents, err := Read(strings.NewReader(test.dump), "in")
+			contents, err := Read(strings.NewReader(test.dump), "in", Names{})
 			assert.Equal(t, nil, err)
 			var files []File
 			for _, f := range contents.Files {
@@ -89,7 +89,7 @@ func TestRead(t *testing.T) {
 // jq indents an answer of etcd, and may sort its fields.
 func TestIndentedEtcdAnswer(t *testing.T) {
 	read := func(dump string) *Contents {
-		c, err := Read(strings.NewReader(dump), "in")
+		c, err := Read(strings.NewReader(dump), "in", Names{})
 		assert.Equal(t, nil, err, dump)
 		for _, f := range c.Files {
 			f.From = ""
@@ -109,17 +109,17 @@ func TestIndentedEtcdAnswer(t *testing.T) {
 		assert.Equal(t, want, read(strings.ReplaceAll(text, "\n", "\r\n")))
 		assert.Equal(t, 4, len(read(text+text).Files))
 
-		_, err := Read(strings.NewReader(text[:len(text)-2]), "in")
+		_, err := Read(strings.NewReader(text[:len(text)-2]), "in", Names{})
 		assert.Equal(t, "in: unexpected end of JSON input", fmt.Sprint(err))
 	}
-	empty, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in")
+	empty, err := Read(strings.NewReader("{\n  \"header\": {}\n}\n"), "in", Names{})
 	assert.T(t, err == nil && empty.HasEmptyPart && len(empty.Files) == 0, err)
 }
 
 // The error names the wrong entries in their order, and wraps the first one.
 func TestReadListsProblems(t *testing.T) {
 	dump := `{"path":"/a b","value":""}` + "\n" + `{"path":"/ok","value":""}` + "\n" + `{"value":""}`
-	_, err := Read(strings.NewReader(dump), "in")
+	_, err := Read(strings.NewReader(dump), "in", Names{})
 	assert.Tf(t, errors.Is(err, client.ErrBadPath), "the error is %v, want a bad path", err)
 	assert.Equal(t, `in, line 1: "/a b": bad path: a name cannot have the character ' ', so escape it, such as by %20; `+
 		`in, line 3: there is no "path"`, err.Error())
@@ -131,15 +131,15 @@ func TestOnlyWrittenNamesAreChecked(t *testing.T) {
 		`{"header":{},"kvs":[{"key":"YSBi","create_revision":2,"value":"eA==","lease":5}]}`,
 		strings.ReplaceAll(strings.Replace(zooKeeperDump, "/app/lock", "/a$b\n----\n/a$b/lock", 1), "\n", " \n"),
 	} {
-		_, err := Read(strings.NewReader(dump), "in")
+		_, err := Read(strings.NewReader(dump), "in", Names{})
 		assert.Equal(t, nil, err, dump)
 	}
-	_, err := Read(strings.NewReader(`[{"key":"a b","value":""}]`), "in")
+	_, err := Read(strings.NewReader(`[{"key":"a b","value":""}]`), "in", Names{})
 	assert.T(t, errors.Is(err, client.ErrBadPath), err)
 }
 
 func TestEmptyKeyAboveOthersIsDirectory(t *testing.T) {
-	c, err := Read(strings.NewReader(`[{"key":"web","value":""},{"key":"web/a/b","value":""},{"key":"we","value":""}]`), "in")
+	c, err := Read(strings.NewReader(`[{"key":"web","value":""},{"key":"web/a/b","value":""},{"key":"we","value":""}]`), "in", Names{})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, []bool{true, false, false}, []bool{c.Files[0].IsDir, c.Files[1].IsDir, c.Files[2].IsDir})
 }
@@ -148,13 +148,13 @@ func TestLimitIsForEachValue(t *testing.T) {
 	testenv.SkipIfRace(t)
 	entry := `{"key":"YQ==","create_revision":2,"value":"` + strings.Repeat("AAAA", 1<<18) + `"}`
 	entries := strings.Repeat(entry+",", 17) + entry
-	c, err := Read(strings.NewReader(`{"header":{},"kvs":[`+entries+`],"more":true,"count":9}`+"\n"+`{"path":"/b","value":""}`), "in")
+	c, err := Read(strings.NewReader(`{"header":{},"kvs":[`+entries+`],"more":true,"count":9}`+"\n"+`{"path":"/b","value":""}`), "in", Names{})
 	assert.Equal(t, nil, err)
 	assert.Equal(t, 19, len(c.Files))
 	assert.T(t, c.LeftOut.BeyondLimit)
 
 	for _, begin := range []string{`[`, `{"header":{},"kvs":[`} {
-		_, err = Read(io.MultiReader(strings.NewReader(begin+entry+`,{"key":"a","value":"`), endless{}), "in")
+		_, err = Read(io.MultiReader(strings.NewReader(begin+entry+`,{"key":"a","value":"`), endless{}), "in", Names{})
 		assert.T(t, errors.Is(err, client.ErrValueTooLarge) && strings.HasPrefix(err.Error(), "in, object 2: "), err)
 	}
 }
@@ -168,7 +168,7 @@ func TestOtherKindsOfInput(t *testing.T) {
 		"A=1\nB=2\n": "file of settings", "---\na: 1\n": "file of settings",
 		"db:\n  port: 1\n": "file of settings",
 	} {
-		_, err := Read(strings.NewReader(dump), "in")
+		_, err := Read(strings.NewReader(dump), "in", Names{})
 		assert.T(t, err != nil && strings.Count(err.Error(), says) == 1, dump, err)
 	}
 }

@@ -108,10 +108,17 @@ func (c *Contents) addLine(line []byte, where string) error {
 	if err := o.Check(); err != nil {
 		return validate.Error(err.Error())
 	}
-	if o.etcdRev != nil {
-		return c.addKey(&File{Path: o.Path, Value: o.Bytes(), From: where, Session: o.Session})
+	if o.Path[0] != '/' {
+		return validate.Path(o.Path, false)
 	}
-	if err := validate.Path(o.Path, false); err != nil {
+	path, isInside := c.rename(o.Path)
+	if !isInside {
+		return nil
+	}
+	if o.etcdRev != nil {
+		return c.addKey(&File{Path: path, Value: o.Bytes(), From: where, Session: o.Session})
+	}
+	if err := c.names.check(path); err != nil {
 		return err
 	}
 
@@ -123,7 +130,7 @@ func (c *Contents) addLine(line []byte, where string) error {
 			return validate.Error(`"ttl": ` + err.Error())
 		}
 	}
-	c.addFile(&File{Path: o.Path, Value: o.Bytes(), From: where, Session: o.Session, Lifetime: lifetime})
+	c.addFile(&File{Path: path, Value: o.Bytes(), From: where, Session: o.Session, Lifetime: lifetime})
 	return nil
 }
 
@@ -268,13 +275,17 @@ func isConsulLock(flags string) bool {
 
 // addConsulKey adds a converted key of Consul. A key that ends in a slash is a directory.
 func (c *Contents) addConsulKey(o *importedObject, where string) error {
+	path, isDir := strings.CutSuffix(o.Path, "/")
+	path, isInside := c.rename(path)
+	if !isInside {
+		return nil
+	}
+
 	flags := string(o.consulFlags)
 	if o.Session != "" || isConsulLock(flags) {
 		c.LeftOut.OfSessions++
 		return nil
 	}
-
-	path, isDir := strings.CutSuffix(o.Path, "/")
 	if flags != "" && flags != "0" {
 		c.LeftOut.Flags++
 	}
@@ -289,7 +300,7 @@ func (c *Contents) addKey(f *File) error {
 	case len(f.Value) == 0:
 		c.emptyKeys = append(c.emptyKeys, f)
 	default:
-		if err := validate.Path(f.Path, false); err != nil {
+		if err := c.names.check(f.Path); err != nil {
 			return err
 		}
 	}
@@ -305,14 +316,14 @@ func (c *Contents) placeEmptyKeys() error {
 		if f.IsDir {
 			parents[f.Path] = true
 		}
-		for i := strings.LastIndexByte(f.Path, '/'); i > 0; i = strings.LastIndexByte(f.Path[:i], '/') {
+		for i := strings.LastIndexByte(f.Path, '/'); i >= 0; i = strings.LastIndexByte(f.Path[:i], '/') {
 			parents[f.Path[:i]] = true
 		}
 	}
 	var wrong validate.Problems
 	for _, f := range c.emptyKeys {
 		if f.IsDir = parents[f.Path]; !f.IsDir {
-			wrong.AddAt(f.From, validate.Path(f.Path, false))
+			wrong.AddAt(f.From, c.names.check(f.Path))
 		}
 	}
 	c.emptyKeys = nil

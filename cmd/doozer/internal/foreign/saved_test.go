@@ -29,7 +29,7 @@ func TestDumpsAsPeopleSaveThem(t *testing.T) {
 	} {
 		saved, err := c.encoding.NewEncoder().String(strings.ReplaceAll(dump, "\n", c.end))
 		assert.Equal(t, nil, err, name)
-		got, err := Read(strings.NewReader(saved), "dump")
+		got, err := Read(strings.NewReader(saved), "dump", Names{})
 		if c.cause != "" {
 			assert.T(t, strings.Contains(fmt.Sprint(err), c.cause), name, err)
 			continue

@@ -70,6 +70,10 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 
 	var wrong validate.Problems
 	for _, n := range nodes {
+		renamed, isInside := c.rename(strings.TrimSuffix(n.path, "/"))
+		if !isInside {
+			continue
+		}
 		if n.isEphemeral() {
 			c.LeftOut.OfSessions++
 			continue
@@ -79,7 +83,7 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 		isDir := n.isRoot || parents[n.path] || n.owner == containerOwner || n.childChanges > 0 && len(n.value) == 0
 		var err error
 		if !isDir || len(n.value) > 0 { // a directory without a value is not written, so any name is fine
-			err = validate.Path(n.path, true)
+			err = c.names.check(renamed)
 		}
 		if err == nil && lifetime > 0 {
 			err = ctl.CheckLifetime(lifetime)
@@ -88,9 +92,7 @@ func (c *Contents) addZnodes(nodes []znode, source string) error {
 			wrong.AddAt(where, err)
 			continue
 		}
-		c.addFile(&File{
-			Path: strings.TrimSuffix(n.path, "/"), Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir,
-		})
+		c.addFile(&File{Path: renamed, Value: n.value, From: where, Lifetime: lifetime, IsDir: isDir})
 	}
 	return wrong.Err()
 }
@@ -193,7 +195,7 @@ const ZooKeeperScheme = "zookeeper://"
 // ReadZooKeeper reads the nodes of a running ZooKeeper: all, or those below the path in the
 // address. It calls progress with the number of nodes so far. If ctx ends first, it returns the error
 // of ctx.
-func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)) (*Contents, error) {
+func ReadZooKeeper(ctx context.Context, address string, names Names, progress func(nodes int)) (*Contents, error) {
 	hosts, root, _ := strings.Cut(strings.TrimPrefix(address, ZooKeeperScheme), "/")
 	if hosts == "" {
 		return nil, cli.UsageError(address + " has no server: name one, as in zookeeper://10.0.0.5:2181")
@@ -218,8 +220,9 @@ func ReadZooKeeper(ctx context.Context, address string, progress func(nodes int)
 		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 
-	c := &Contents{Caveat: "a running ZooKeeper does not show which nodes have a TTL or are containers, so they have " +
-		"become persistent files: a dump has both"}
+	c := &Contents{names: names}
+	c.Caveat = "a running ZooKeeper does not show which nodes have a TTL or are containers, so they have " +
+		"become persistent files: a dump has both"
 	if err := c.addZnodes(w.nodes, address); err != nil {
 		return nil, err
 	}

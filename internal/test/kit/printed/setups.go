@@ -69,7 +69,8 @@ func shellSetups() []Setup {
 		},
 		{Page: "guide-deployment.md"},
 		{Page: "guide-election.md"},
-		{Page: "moving.md", Blocks: []string{"kv.json", "dump.txt"}, Replace: []string{
+		{Page: "moving.md", Blocks: []string{"kv.json", "app.json", "dump.txt"}, Replace: []string{
+			"consul kv export app/", `echo '[{"key": "app/port", "flags": 0, "value": "MQ=="}]'`,
 			"consul kv export", `echo '[{"key": "a/b", "flags": 0, "value": "MQ=="}]'`,
 			"bin/zkSnapShotToolkit.sh -d data/version-2/snapshot.14",
 			`sed -n '/^-- dump.txt/,/^-- /{/^-- /!p}' "$REPOSITORY/cmd/doozer/testdata/importzookeeper.txtar"`,

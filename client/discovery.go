@@ -28,14 +28,18 @@ type Instance struct {
 	Weight   int // its share of the requests among the active instances; 1 by default
 	Tags     []string
 	Standby  bool // other instances are preferred, so this one should get no requests
+	Warning  bool // its health check warns; it gets requests as usual
 
-	Value []byte // the registered value, for keys of your own
+	// Meta has the further keys of the value's JSON. A value that is no string is there as JSON.
+	Meta map[string]string
+
+	Value []byte // the registered value
 	Rev   int64
 }
 
 // A Discovery follows the servers of a service. It is a [Mirror] of the service's directory, so reads
 // come from memory, and keep working during an outage. It is safe for concurrent use. Do not modify the
-// lists that it returns.
+// lists and maps that it returns.
 //
 // A change and [Discovery.Pick] take a time that is logarithmic in the number of instances. A list is built
 // when the program first asks for it after a change, at the cost of one copy of all instances.

@@ -175,6 +175,6 @@ func newInstance(f *File, best int32) Instance {
 	return Instance{
 		Name: path.Base(f.Path), Address: in.GetAddress(), Host: in.GetHost(), Port: int(in.GetPort()),
 		Priority: int(in.GetPriority()), Weight: int(in.GetWeight()), Tags: in.GetTags(),
-		Standby: in.GetRank() > best, Value: f.Value, Rev: f.Rev,
+		Standby: in.GetRank() > best, Warning: in.GetWarning(), Meta: in.GetMeta(), Value: f.Value, Rev: f.Rev,
 	}
 }

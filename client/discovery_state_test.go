@@ -14,7 +14,7 @@ import (
 
 // instanceEvent returns the registration of a value in /services/web.
 func instanceEvent(name, value string) Event {
-	return Event{Path: "/services/web/" + name, Value: []byte(value), Rev: 1, instance: services.FieldsOf([]byte(value))}
+	return Event{Path: "/services/web/" + name, Value: []byte(value), Rev: 1, instance: services.FieldsOf([]byte(value), nil)}
 }
 
 // plainInstances lists the instances of a view without a tally or an earlier list.

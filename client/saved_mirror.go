@@ -263,7 +263,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 	for f := range content.Files {
 		file := &File{Path: f.Path, Value: f.Value, Rev: f.Rev}
 		if k.mirror.hasInstances { // a copy may have only the values
-			file.instance = services.FieldsOf(f.Value)
+			file.instance = services.FieldsOf(f.Value, nil)
 		}
 		files = append(files, file)
 	}

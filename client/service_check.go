@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/ha/doozer/client/internal/retry"
@@ -23,7 +24,7 @@ const (
 // HealthCheck finds out whether a registered service works. Fields that are 0 have their defaults.
 type HealthCheck struct {
 	// Run checks the service once, and returns why it does not work, or nil. ctx ends after
-	// Timeout. [CheckHTTP] and [CheckTCP] return such functions.
+	// Timeout. [CheckHTTP] and [CheckTCP] return such functions. An error from [Warn] counts as a success.
 	Run func(ctx context.Context) error
 
 	Interval time.Duration // from the end of a check to the next one, at least 1 ms; shorter until the first success
@@ -41,7 +42,40 @@ type HealthCheck struct {
 	// NewReason, if set, is called after Changed has received a failure, whenever the service stays unhealthy for
 	// another reason. It suits a log: the pause between two calls doubles from 10 s to 10 minutes. It must return soon.
 	NewReason func(reason error)
+
+	// Warned, if set, is called when the check begins to warn, and for new reasons with the pauses of NewReason.
+	// It receives nil when a check passes again without a warning. It must return soon.
+	Warned func(reason error)
 }
+
+// Warn marks the result of a check as a warning: the service stays listed, and has the state "warning" with
+// this reason. The result is nil if reason is nil.
+func Warn(reason error) error {
+	if reason == nil {
+		return nil
+	}
+	return warningError{reason}
+}
+
+// IsWarning reports whether err is from [Warn], or wraps such an error. Joined errors are a warning only if all
+// of them are, so that a warning cannot hide a failure.
+func IsWarning(err error) bool {
+	switch err := err.(type) {
+	case warningError:
+		return true
+	case interface{ Unwrap() error }:
+		return IsWarning(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		all := err.Unwrap()
+		return len(all) > 0 && !slices.ContainsFunc(all, func(one error) bool { return !IsWarning(one) })
+	}
+	return false
+}
+
+// warningError is the result of Warn.
+type warningError struct{ error }
+
+func (e warningError) Unwrap() error { return e.error }
 
 // RegisterChecked is like [Client.Register] for a service with a health check, which runs in this
 // program. The file <service>/<id> exists only while the service is healthy. So a service appears
@@ -72,7 +106,9 @@ func (check HealthCheck) withDefaults() *HealthCheck {
 // The iterator returns what Changed would receive, and ends with ctx. Run must be set.
 func (check HealthCheck) Changes(ctx context.Context) iter.Seq[error] {
 	return func(yield func(error) bool) {
-		check.withDefaults().repeat(ctx, func(err error, _ string, changed bool) bool { return !changed || yield(err) })
+		check.withDefaults().repeat(ctx, func(err error, _ *serviceHealth, changed bool) bool {
+			return !changed || yield(err)
+		})
 	}
 }
 
@@ -82,13 +118,13 @@ const (
 	// firstRecheck is the pause after the first failed check of a starting service. It doubles with each
 	// further failure.
 	firstRecheck   = 100 * time.Millisecond
-	reasonInterval = 10 * time.Second // minimum time between updates of why a service is unhealthy
+	reasonInterval = 10 * time.Second // minimum time between updates of why a check fails or warns
 )
 
 // runChecks checks the service until the registration ends.
 func (r *Registration) runChecks() {
-	r.check.repeat(r.life, func(err error, reason string, changed bool) bool {
-		r.setUnhealthy(reason)
+	r.check.repeat(r.life, func(err error, h *serviceHealth, changed bool) bool {
+		r.setHealth(h.reason, h.warning)
 		if changed && r.check.Changed != nil {
 			r.check.Changed(err)
 		}
@@ -96,18 +132,26 @@ func (r *Registration) runChecks() {
 	})
 }
 
-// repeat runs the check until ctx ends, or use returns false. use receives the result of each
-// check, and those of serviceHealth.note.
-func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason string, changed bool) bool) {
+// repeat runs the check until ctx ends, or use returns false. After each check, use receives its failure or
+// nil, the resulting health, and whether to report a change.
+func (check HealthCheck) repeat(ctx context.Context, use func(err error, h *serviceHealth, changed bool) bool) {
 	h := serviceHealth{check: &check, healthy: check.Passed}
 	runner := checkRunner{check: &check}
 	var reasons *services.ReasonLog // nil unless the service was reported as unhealthy
+	warnings := warningLog{report: check.Warned}
 	for {
 		err := runner.run(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		reason, changed := h.note(err, time.Now())
+		var warning error
+		if IsWarning(err) {
+			warning, err = err, nil
+		}
+		_, changed := h.note(err, time.Now())
+		if err == nil || !h.healthy {
+			h.noteWarning(warning, time.Now())
+		}
 		switch {
 		case err == nil:
 			reasons = nil
@@ -117,17 +161,48 @@ func (check HealthCheck) repeat(ctx context.Context, use func(err error, reason 
 		case reasons != nil && check.NewReason != nil && reasons.Admit(reasonText(err), time.Now()):
 			check.NewReason(err)
 		}
-		if !use(err, reason, changed) || !retry.Sleep(ctx, h.pause()) {
+		if !use(err, &h, changed) {
+			return
+		}
+		if err == nil {
+			warnings.note(warning, time.Now())
+		} else if !h.healthy {
+			warnings.reasons = nil
+		}
+		if !retry.Sleep(ctx, h.pause()) {
 			return
 		}
 	}
 }
 
-func (r *Registration) setUnhealthy(reason string) {
+// warningLog decides when to call HealthCheck.Warned.
+type warningLog struct {
+	report  func(reason error)
+	reasons *services.ReasonLog // nil unless a warning was reported, and still lasts
+}
+
+// note takes the warning of a successful check, or nil.
+func (l *warningLog) note(warning error, now time.Time) {
+	switch {
+	case l.report == nil:
+	case warning != nil:
+		if l.reasons == nil {
+			l.reasons = new(services.ReasonLog)
+		}
+		if l.reasons.Admit(reasonText(warning), now) {
+			l.report(warning)
+		}
+	case l.reasons != nil:
+		l.reasons = nil
+		l.report(nil)
+	}
+}
+
+func (r *Registration) setHealth(unhealthy, warning string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if reason != r.unhealthy {
-		r.unhealthy = reason
+	if unhealthy != r.unhealthy || warning != r.warning {
+		r.unhealthy, r.warning = unhealthy, warning
 		notify(r.wished)
 	}
 }
@@ -141,6 +216,9 @@ type serviceHealth struct {
 
 	reason   string    // why the service is unhealthy
 	reasonAt time.Time // when reason was last changed
+
+	warning   string    // why the latest successful check of a healthy service has warned, or ""
+	warningAt time.Time // when warning was last changed
 }
 
 // note takes the result of a check. It returns why the service is unhealthy, or "", and whether to
@@ -163,6 +241,15 @@ func (h *serviceHealth) note(err error, now time.Time) (reason string, changed b
 		h.reason, h.reasonAt = text, now
 	}
 	return h.reason, changed
+}
+
+// noteWarning takes the warning of a check, or nil. Its text changes as rarely as the reason of a failure.
+func (h *serviceHealth) noteWarning(warning error, now time.Time) {
+	if warning == nil {
+		h.warning = ""
+	} else if text := reasonText(warning); h.warning == "" || text != h.warning && now.Sub(h.warningAt) >= reasonInterval {
+		h.warning, h.warningAt = text, now
+	}
 }
 
 // pause returns the time until the next check.

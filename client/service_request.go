@@ -89,6 +89,8 @@ func (r *Registration) nextRequest() *proto.Registration {
 	switch {
 	case r.unhealthy != "":
 		q.Check, q.Output = proto.CheckFailing, r.unhealthy
+	case r.warning != "":
+		q.Check, q.Output = proto.CheckWarning, r.warning
 	case r.check != nil:
 		q.Check = proto.CheckPassing
 	}
@@ -121,6 +123,9 @@ func (r *Registration) logChanges(next *proto.RegistrationState) {
 	log, previous := r.client.cfg.Log, &r.answer
 	if next.Warning != "" && next.Warning != previous.Warning {
 		r.mistakes.warn(clientlog.Unusable, "path", r.path, "why", next.Warning)
+	}
+	if next.Notice != "" && next.Notice != previous.Notice {
+		r.mistakes.warn("callers get a service without its metadata", "path", r.path, "why", next.Notice)
 	}
 	switch was, is := previous.State == drained, next.State == drained; {
 	case is && !was:

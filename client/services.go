@@ -28,7 +28,7 @@ type Registration struct {
 	life   context.Context
 	stop   context.CancelFunc
 	done   chan struct{} // closed when err is final
-	wished chan struct{} // cap 1: signals a change of the field value or unhealthy
+	wished chan struct{} // cap 1: signals a change of the field value, unhealthy or warning
 
 	mistakes   *mistakeLog
 	ownsClient bool // Close also closes the client
@@ -42,6 +42,7 @@ type Registration struct {
 	mu        sync.Mutex
 	value     []byte // the value that the file should have
 	unhealthy string // why the service is unhealthy; "" if it is healthy
+	warning   string // why the check of a healthy service warns, or ""
 	err       error
 	refusal   error         // why the nodes refuse to keep the file as it should be, or nil
 	written   bool          // the first registration has succeeded

@@ -290,6 +290,6 @@ func TestWishIsTakenOnce(t *testing.T) {
 	assert.Equal(t, "new", string(r.nextRequest().Value))
 	assert.Equal(t, 0, len(r.wished))
 
-	r.setUnhealthy("its disk is full")
+	r.setHealth("its disk is full", "")
 	assert.Equal(t, 1, len(r.wished))
 }

@@ -126,10 +126,39 @@ func DecodeInstance(encoded []byte) *Instance {
 			in.Share, in.share = &in.share, int32(r.Varint())
 		case 9:
 			in.Unusable = new(string(r.Bytes()))
+		case 10:
+			if err := in.decodeMetaEntry(r.Bytes()); err != nil {
+				return malformedInstance(err)
+			}
+		case 11:
+			in.Warning = new(r.Varint() != 0)
 		}
 	}
 	if err := r.Err(); err != nil {
-		return &Instance{Unusable: new(fmt.Sprint("the node's response is malformed: ", err))}
+		return malformedInstance(err)
 	}
 	return &in.Instance
+}
+
+// decodeMetaEntry adds an encoded entry to the map Meta.
+func (x *Instance) decodeMetaEntry(entry []byte) error {
+	var key, value string
+	r := fields.Read(entry)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			key = string(r.Bytes())
+		case 2:
+			value = string(r.Bytes())
+		}
+	}
+	if x.Meta == nil {
+		x.Meta = make(map[string]string)
+	}
+	x.Meta[key] = value
+	return r.Err()
+}
+
+func malformedInstance(why error) *Instance {
+	return &Instance{Unusable: new(fmt.Sprint("the node's response is malformed: ", why))}
 }

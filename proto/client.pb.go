@@ -943,9 +943,11 @@ type Instance struct {
 	Priority      *int32                 `protobuf:"varint,4,opt,name=priority" json:"priority,omitempty"`
 	Weight        *int32                 `protobuf:"varint,5,opt,name=weight" json:"weight,omitempty"`
 	Tags          []string               `protobuf:"bytes,6,rep,name=tags" json:"tags,omitempty"`
-	Rank          *int32                 `protobuf:"varint,7,opt,name=rank" json:"rank,omitempty"`        // the instances of a service with the lowest rank are active, and the others are standbys
-	Share         *int32                 `protobuf:"varint,8,opt,name=share" json:"share,omitempty"`      // its part of the requests among the active instances, at least 1
-	Unusable      *string                `protobuf:"bytes,9,opt,name=unusable" json:"unusable,omitempty"` // why the value names no server. The other fields are missing then
+	Rank          *int32                 `protobuf:"varint,7,opt,name=rank" json:"rank,omitempty"`                                                                           // the instances of a service with the lowest rank are active, and the others are standbys
+	Share         *int32                 `protobuf:"varint,8,opt,name=share" json:"share,omitempty"`                                                                         // its part of the requests among the active instances, at least 1
+	Unusable      *string                `protobuf:"bytes,9,opt,name=unusable" json:"unusable,omitempty"`                                                                    // why the value names no server. The other fields are missing then
+	Meta          map[string]string      `protobuf:"bytes,10,rep,name=meta" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the further keys of the value's JSON
+	Warning       *bool                  `protobuf:"varint,11,opt,name=warning" json:"warning,omitempty"`                                                                    // its health check warns
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1041,6 +1043,20 @@ func (x *Instance) GetUnusable() string {
 		return *x.Unusable
 	}
 	return ""
+}
+
+func (x *Instance) GetMeta() map[string]string {
+	if x != nil {
+		return x.Meta
+	}
+	return nil
+}
+
+func (x *Instance) GetWarning() bool {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return false
 }
 
 // Page selects a part of the files that a WALK finds. Request.limit is the number of files.
@@ -1531,7 +1547,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
 	"SELF_HOLDS\x10\x01\x12\b\n" +
 	"\x04RUNS\x10\x02\x12\v\n" +
-	"\aSTOPPED\x10\x03\"\xda\x01\n" +
+	"\aSTOPPED\x10\x03\"\xdd\x02\n" +
 	"\bInstance\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
@@ -1541,7 +1557,13 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x04tags\x18\x06 \x03(\tR\x04tags\x12\x12\n" +
 	"\x04rank\x18\a \x01(\x05R\x04rank\x12\x14\n" +
 	"\x05share\x18\b \x01(\x05R\x05share\x12\x1a\n" +
-	"\bunusable\x18\t \x01(\tR\bunusable\"\xbb\x01\n" +
+	"\bunusable\x18\t \x01(\tR\bunusable\x12.\n" +
+	"\x04meta\x18\n" +
+	" \x03(\v2\x1a.doozer.Instance.MetaEntryR\x04meta\x12\x18\n" +
+	"\awarning\x18\v \x01(\bR\awarning\x1a7\n" +
+	"\tMetaEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbb\x01\n" +
 	"\x04Page\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -1648,7 +1670,7 @@ func file_doozer_client_proto_rawDescGZIP() []byte {
 }
 
 var file_doozer_client_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_doozer_client_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_doozer_client_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_doozer_client_proto_goTypes = []any{
 	(Request_Verb)(0),   // 0: doozer.Request.Verb
 	(Request_Holder)(0), // 1: doozer.Request.Holder
@@ -1663,22 +1685,24 @@ var file_doozer_client_proto_goTypes = []any{
 	(*Page)(nil),        // 10: doozer.Page
 	(*Step)(nil),        // 11: doozer.Step
 	(*Response)(nil),    // 12: doozer.Response
+	nil,                 // 13: doozer.Instance.MetaEntry
 }
 var file_doozer_client_proto_depIdxs = []int32{
 	0,  // 0: doozer.Request.verb:type_name -> doozer.Request.Verb
 	11, // 1: doozer.Request.steps:type_name -> doozer.Step
 	10, // 2: doozer.Request.page:type_name -> doozer.Page
 	1,  // 3: doozer.Request.holder:type_name -> doozer.Request.Holder
-	3,  // 4: doozer.Step.kind:type_name -> doozer.Step.Kind
-	4,  // 5: doozer.Step.of:type_name -> doozer.Step.Property
-	12, // 6: doozer.Response.previous:type_name -> doozer.Response
-	9,  // 7: doozer.Response.instance:type_name -> doozer.Instance
-	6,  // 8: doozer.Response.err_code:type_name -> doozer.Response.Err
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	13, // 4: doozer.Instance.meta:type_name -> doozer.Instance.MetaEntry
+	3,  // 5: doozer.Step.kind:type_name -> doozer.Step.Kind
+	4,  // 6: doozer.Step.of:type_name -> doozer.Step.Property
+	12, // 7: doozer.Response.previous:type_name -> doozer.Response
+	9,  // 8: doozer.Response.instance:type_name -> doozer.Instance
+	6,  // 9: doozer.Response.err_code:type_name -> doozer.Response.Err
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_doozer_client_proto_init() }
@@ -1692,7 +1716,7 @@ func file_doozer_client_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_doozer_client_proto_rawDesc), len(file_doozer_client_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,7 +8,7 @@ type Registration struct {
 	Value []byte `json:"value,omitempty"`
 	// Check is the result of the health check, or "" if the instance has none.
 	Check CheckResult `json:"check,omitempty"`
-	// Output says why the check fails. The node keeps its first 500 bytes, as one line.
+	// Output says why the check fails or warns. The node keeps its first 500 bytes, as one line.
 	Output string `json:"output,omitempty"`
 
 	// Since is the Rev of this registration's previous answer, or 0 in its first request. A program that has
@@ -20,7 +20,8 @@ type Registration struct {
 	Keep bool `json:"keep,omitempty"`
 
 	// DryRun writes nothing, and needs no session. The request fails if the path, the value or the user's
-	// permissions are wrong, or if Take forbids it. The answer has only Path, Rev, Warning and Predecessor.
+	// permissions are wrong, or if Take forbids it. The answer has only Path, Rev, Warning, Notice and
+	// Predecessor.
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
@@ -30,6 +31,7 @@ type CheckResult string
 // The results of a health check. An instance that has not been checked yet is failing.
 const (
 	CheckPassing CheckResult = "passing"
+	CheckWarning CheckResult = "warning" // the instance stays listed
 	CheckFailing CheckResult = "failing"
 )
 
@@ -53,13 +55,15 @@ type RegistrationState struct {
 	Path string `json:"path"`
 	// Rev is a revision at which this state was true.
 	Rev int64 `json:"rev"`
-	// State is "healthy", "no-check", "unusable", "unhealthy" or "drained".
+	// State is "healthy", "warning", "no-check", "unusable", "unhealthy" or "drained".
 	State  string `json:"state,omitempty"`
 	Listed bool   `json:"listed"`
 	// Reason says why the instance is in its state.
 	Reason string `json:"reason,omitempty"`
 	// Warning says why some callers leave the instance out.
 	Warning string `json:"warning,omitempty"`
+	// Notice says why callers get the instance without its metadata.
+	Notice string `json:"notice,omitempty"`
 
 	// Watch is the path of the instance's one file. The client repeats its request when that file changes
 	// after Rev, and after AgainMS milliseconds unless that is 0.
@@ -76,7 +80,7 @@ type RegistrationState struct {
 // Predecessor is the instance that another session has registered at a path.
 type Predecessor struct {
 	// Address is its host and port, or the first 300 characters of a value that is no address. It is "" if the
-	// instance is unlisted, and its value was too long to be recorded.
+	// instance is unlisted, and such a value was too long to be recorded.
 	Address string `json:"address,omitempty"`
 	// Owner is the label of its session, or else the session's name.
 	Owner string `json:"owner"`

@@ -255,7 +255,7 @@ func (rd *read) walkReply(f *store.File, flags int32) reply {
 		since:  since{f.Created, f.Writes},
 	}
 	if rd.parsed {
-		r.instance = services.FieldsOf(f.Value)
+		r.instance = services.FieldsOf(f.Value, f.Fields)
 	}
 	return r
 }

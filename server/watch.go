@@ -260,7 +260,7 @@ func (w *watchStream) sendFirstEvent(ctx context.Context) error {
 // addInstance adds the fields of an instance to the response for ev, if the client has asked for them.
 func (w *watchStream) addInstance(r *reply, ev *store.Event) {
 	if w.parsed && !ev.Del {
-		r.instance = services.FieldsOf(ev.Value)
+		r.instance = services.FieldsOf(ev.Value, ev.Fields)
 	}
 }
 

@@ -54,7 +54,7 @@ func (e *encodedChanges) encode(ev *store.Event, parsed bool) ([]byte, error) {
 		if !ev.Del {
 			c.wholeValue = newWholeValue(ev.Value)
 			if parsed {
-				c.Instance = services.FieldsOf(ev.Value)
+				c.Instance = services.FieldsOf(ev.Value, ev.Fields)
 			}
 		}
 		entry.json, entry.err = json.Marshal(c)

@@ -34,9 +34,9 @@ var (
 	ofQueue     = footprint{perFile: 350, perByte: 3, mostBytes: mostOfPage}
 	ofExport    = footprint{perFile: 600, perByte: 3, mostFiles: maxPlanned, mostBytes: store.MaxValue}
 	ofPlan      = footprint{perFile: 1200, perByte: 4, mostFiles: maxPlanned, mostBytes: mostOfPage}
-	ofServices  = footprint{perFile: 1400, perByte: 4}
-	ofInstances = footprint{perFile: 400, perByte: 4}
-	ofTargets   = footprint{perFile: 120, perByte: 2}
+	ofServices  = footprint{perFile: 1400, perByte: 8}
+	ofInstances = footprint{perFile: 400, perByte: 8}
+	ofTargets   = footprint{perFile: 120, perByte: 4}
 	ofSessions  = footprint{perFile: 700, perByte: 4, preview: maxListedText}
 	ofCount     = footprint{} // a read that only passes over its files
 )

@@ -122,12 +122,12 @@ func (rq *request) sumInTurn(
 	return sumOfFiles(v, glob), v.Applied(), nil
 }
 
-// sumOfFiles returns a checksum of the paths and values of the files that match a glob.
+// sumOfFiles returns a checksum of the paths, values and warnings of the files that match a glob.
 func sumOfFiles(v visible.View, glob store.Glob) [sha256.Size]byte {
 	sum := sha256.New()
-	v.Walk(glob, func(path string, value []byte, _ int64) bool {
-		fmt.Fprintln(sum, path, len(value))
-		sum.Write(value)
+	v.Search(store.Search{Glob: glob}, func(f *store.File) bool {
+		fmt.Fprintln(sum, f.Path, services.HasWarning(f.Fields), len(f.Value))
+		sum.Write(f.Value)
 		return true
 	})
 	return [sha256.Size]byte(sum.Sum(nil))
@@ -137,10 +137,10 @@ func sumOfFiles(v visible.View, glob store.Glob) [sha256.Size]byte {
 func newCallersList(v visible.View, dir string, glob store.Glob, tag string) *callersList {
 	list := &callersList{Service: dir, Rev: v.Applied(), Active: []string{}, Instances: []callersInstance{}}
 	best := int32(math.MaxInt32)
-	v.Walk(glob, func(file string, value []byte, _ int64) bool {
-		in := services.FieldsOf(value)
+	v.Search(store.Search{Glob: glob}, func(f *store.File) bool {
+		in := services.FieldsOf(f.Value, f.Fields)
 		if tag == "" || slices.ContainsFunc(in.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) {
-			list.Instances = append(list.Instances, callersInstance{Name: path.Base(file), Instance: in})
+			list.Instances = append(list.Instances, callersInstance{Name: path.Base(f.Path), Instance: in})
 			if in.Unusable == nil {
 				best = min(best, in.GetRank())
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/ha/doozer/store"
 )
 
-// checkOutputHeader says why the health check of an instance fails, percent-encoded.
+// checkOutputHeader says why the health check of an instance fails or warns, percent-encoded.
 const checkOutputHeader = "Doozer-Check-Output"
 
 // registrationAnswer is the state of a registration. A value that the node has kept is in Value, or in Base64 if

@@ -50,7 +50,7 @@ func TestRegisterOverHTTP(t *testing.T) {
 		keep + " h1:1":                    `409 "REPLACED"`,
 		a + "&take=free h1:1":             `409 "REPLACED"`,
 		a + " 0.0.0.0:80":                 `400 "UNUSABLE"`,
-		a + "&check=ok h1:1":              "400 passing or failing",
+		a + "&check=ok h1:1":              "400 passing, warning or failing",
 		a + "&keep=1 h1:1":                "400 keep needs since",
 		other + "session=U h1:1":          `404 "NOENT"`,
 		other + "check=passing h1:1":      "400 name the session",
@@ -61,6 +61,31 @@ func TestRegisterOverHTTP(t *testing.T) {
 		got := call(t, "PUT", address, value)
 		assert.T(t, fmt.Sprint(got.status) == status && strings.Contains(got.body, text), request, got.status, got.body)
 	}
+}
+
+// A warning and metadata show in each list, and a warning ends the wait of a caller.
+func TestWarningAndMetadataOverHTTP(t *testing.T) {
+	w := newServicesWriter(t)
+	_, url := start(t, Config{Store: w.Store, Node: lone{w}})
+	a, value := url+"/v1/instances/services/web/a?session=S&check=", `{"host":"h1:1","version":1.10}`
+	rev := expectRegistration(t, a+"passing", value, "healthy").Rev
+	answer := expectRegistration(t, a+"warning", value, "warning", checkOutputHeader, "disk%2081%25")
+	assert.T(t, answer.Listed && answer.Reason == "disk 81%", answer)
+
+	const meta = `"meta":{"version":"1.10"}`
+	for route, parts := range map[string][]string{
+		fmt.Sprint("/v1/instances?service=web&wait=55&newer=", rev): {`"active":["h1:1"]`, meta, `"warning":true`},
+
+		"/v1/services":      {`"state":"warning"`, `"reason":"disk 81%"`, `"usable":true`, meta},
+		"/v1/prometheus-sd": {`"__meta_doozer_warning":"true"`, `"__meta_doozer_meta_version":"1.10"`},
+	} {
+		got := body(t, get(t, url+route))
+		for _, part := range parts {
+			assert.T(t, strings.Contains(got, part), route, part, got)
+		}
+	}
+	_, url = start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node()})
+	assert.Equal(t, 1.0, series(scrape(t, url)["doozerd_service_instances"])["web warning"])
 }
 
 func TestListInstancesForCallers(t *testing.T) {

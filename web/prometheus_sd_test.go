@@ -43,6 +43,17 @@ func TestPrometheusSD(t *testing.T) {
 	}
 }
 
+func TestPrometheusLabelsOfMetadata(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	_, url := start(t, Config{Store: w.Store})
+	w.set("/services/web/a", `{"host":"h:1","a-b":"1","a_b":"2","a~b":"3","é.x":"4","é-x":"5","__address__":"6",`+
+		`"service":"7","meta":{"tags":"8"}}`)
+	want := `[{"targets":["h:1"],"labels":{"__meta_doozer_instance":"a","__meta_doozer_meta___address__":"6",` +
+		`"__meta_doozer_meta___x":"5","__meta_doozer_meta_a_b":"2","__meta_doozer_meta_service":"7",` +
+		`"__meta_doozer_meta_tags":"8","__meta_doozer_service":"web"}}]` + "\n"
+	assert.Equal(t, want, body(t, get(t, url+"/v1/prometheus-sd")))
+}
+
 // Prometheus keeps its targets while servers register again after a restore.
 func TestPrometheusSDFailsWhileRelisting(t *testing.T) {
 	w := newWriter(t, store.Config{})

@@ -2,8 +2,6 @@ package web
 
 import (
 	"cmp"
-	"net/http"
-	"path"
 	"strings"
 	"time"
 
@@ -184,75 +182,4 @@ func (rq *request) listGone(v visible.View, dir, tag string) *proto.GoneList {
 		q.Tags = []string{tag}
 	}
 	return rq.cfg.Past.GoneInstances(v, q)
-}
-
-// targetGroup is an instance of a service, in the form of Prometheus' HTTP service discovery.
-type targetGroup struct {
-	Targets [1]string    `json:"targets"`
-	Labels  targetLabels `json:"labels"`
-}
-
-// targetLabels has the labels of a targetGroup.
-type targetLabels struct {
-	Instance string `json:"__meta_doozer_instance"`
-	Service  string `json:"__meta_doozer_service"`
-	Tags     string `json:"__meta_doozer_tags,omitempty"`
-}
-
-// servePrometheusSD serves the registered instances of all services, or of one service. It reads
-// this node's memory: Prometheus asks again soon, and the list is still useful when the majority of
-// the members is gone.
-func (rq *request) servePrometheusSD() error {
-	q := rq.parseQuery("dir", "service")
-	dir, service := cmp.Or(q.values.Get("dir"), services.DefaultDir), q.values.Get("service")
-	if service = strings.TrimSuffix(service, "/"); strings.HasPrefix(service, "/") {
-		dir, service = path.Dir(service), path.Base(service)
-	}
-	if _, err := services.Glob(dir); err != nil {
-		q.fail("dir: %v", err)
-	}
-	if q.err != nil {
-		return q.err
-	}
-
-	view := func() (visible.View, error) {
-		all, err := rq.durable.AwaitView(rq.ctx, rq.cfg.Store.View(), dir, time.Now())
-		if err != nil {
-			return visible.View{}, err
-		}
-		if begun, _ := all.Get(ctl.Begun); services.IsRelisting(begun) { // after an error, Prometheus keeps its targets
-			err = otherError(http.StatusServiceUnavailable, services.ErrRelisting.Error())
-		}
-		return rq.visible(all), err
-	}
-	v, err := view()
-	if err == nil {
-		v, err = rq.turnWithView(v, rq.weighGlobs(v, ofTargets, dir+"/"+cmp.Or(service, "*")+"/*"), view)
-	}
-	if err != nil {
-		return err
-	}
-
-	v = rq.endingWithClient(v)
-	files := services.Files(v, dir)
-	if service != "" {
-		files = services.FilesOf(v, dir, service)
-	}
-	return rq.sendFound(v, encodePieces(lazyList[targetGroup](func(yield func(*targetGroup) bool) {
-		for f := range files {
-			if f.Err == nil && !yield(newTargetGroup(f)) {
-				return
-			}
-		}
-	})))
-}
-
-// newTargetGroup returns the target group of an instance. Its label for tags has commas around each
-// tag, so that a pattern such as .*,eu,.* finds the tag eu.
-func newTargetGroup(f services.File) *targetGroup {
-	labels := targetLabels{Instance: f.ID, Service: f.Service}
-	if len(f.Instance.Tags) > 0 {
-		labels.Tags = "," + strings.Join(f.Instance.Tags, ",") + ","
-	}
-	return &targetGroup{[1]string{f.Instance.String()}, labels}
 }

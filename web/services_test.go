@@ -110,6 +110,7 @@ func TestServiceMetrics(t *testing.T) {
 	_, url := start(t, Config{Store: w.Store, Node: told{status: threeMembers()}.node()})
 	assert.Equal(t, map[string]float64{
 		"web healthy": 2, "web no-check": 0, "web unusable": 1, "web unhealthy": 1, "web draining": 0, "web drained": 1,
+		"web warning": 0,
 	}, series(scrape(t, url)["doozerd_service_instances"]))
 
 	long := strings.Repeat("a", 100)

@@ -26,7 +26,7 @@ func encodeWholeFiles(part walkPart[store.File], parsed bool) encodedJSON {
 	size := fileOverhead + len(part.Next)
 	for i := range part.Files {
 		if size += fileOverhead + len(part.Files[i].Path) + len(part.Files[i].Value); parsed {
-			size += instanceOverhead
+			size += instanceOverhead + len(part.Files[i].Value) // most of a long value is metadata
 		}
 	}
 	b := strconv.AppendInt(append(make([]byte, 0, size), `{"rev":`...), part.Rev, 10)
@@ -53,7 +53,7 @@ func appendWholeFile(b []byte, f *store.File, parsed bool) []byte {
 		b = append(base64.StdEncoding.AppendEncode(append(b, `,"base64":"`...), f.Value), '"')
 	}
 	if parsed {
-		fields, _ := json.Marshal(services.FieldsOf(f.Value)) // Strings and numbers cannot fail.
+		fields, _ := json.Marshal(services.FieldsOf(f.Value, f.Fields)) // Strings and numbers cannot fail.
 		b = append(append(b, `,"instance":`...), fields...)
 	}
 	if from := origin.Of(f.Fields); !from.Time.IsZero() {

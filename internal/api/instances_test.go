@@ -176,6 +176,49 @@ func TestFilesOfARegistration(t *testing.T) {
 	s.expect(services.Unhealthy)
 }
 
+func TestWarningKeepsAnInstanceListed(t *testing.T) {
+	for _, keep := range []bool{false, true} {
+		s := newFleet(t).server("web/a", "S", "h:1")
+		s.Check = proto.CheckPassing
+		s.expect(services.Healthy).Keep = keep
+		s.Check, s.Output = proto.CheckWarning, "disk\n81%"
+		listed := s.expect(services.Warning).record().Listed
+		assert.Equal(t, []string{"h:1", "disk 81%"}, []string{string(listed.Value), s.record().Status().Reason})
+
+		// A new reason wakes no caller, and fits into the note whatever its characters.
+		s.Output = strings.Repeat("<", 500)
+		assert.Equal(t, listed.Rev, s.expect(services.Warning).record().Listed.Rev)
+		assert.Equal(t, s.Output, s.record().Status().Reason)
+
+		s.drain(false).is(services.Drained).drain(true).is(services.Warning)
+		s.Check = proto.CheckFailing
+		s.expect(services.Unhealthy).Check = proto.CheckWarning
+		s.expect(services.Warning)
+		s.Check, s.Output = proto.CheckPassing, ""
+		assert.Equal(t, "", s.expect(services.Healthy).record().Status().Reason)
+	}
+}
+
+func TestLargeMetadataLeavesAnInstanceListed(t *testing.T) {
+	f := newFleet(t)
+	s := f.server("web/a", "S", `{"host":"h1:1","tags":["eu"],"cert":"`+strings.Repeat("x", 70_000)+`"}`)
+	state, err := s.expect(services.NoCheck).send()
+	assert.Equal(t, nil, err)
+	assert.Equal(t, services.ErrLargeMeta.Error(), state.Notice)
+	status := services.ReadRecords(f.Tree.View(), s.Path).Statuses()[0]
+	assert.T(t, status.Meta == nil && strings.HasSuffix(status.Reason, state.Notice), status.Reason)
+
+	// The file of an unhealthy instance has no room for the value, but the drain of its host finds it.
+	s.Check = proto.CheckFailing
+	status = s.expect(services.Unhealthy).record().Status()
+	assert.T(t, status.Address == "h1:1" && status.HasTag("eu"), status)
+	f.drain("", proto.DrainRequest{Host: "h1"})
+	s.is(services.Drained)
+	f.drain("", proto.DrainRequest{Host: "h1", End: true})
+	s.Check = proto.CheckPassing
+	assert.Equal(t, s.Value, s.expect(services.Healthy).record().Listed.Value)
+}
+
 func TestDrainMovesTheFileAtOnce(t *testing.T) {
 	for check, state := range map[proto.CheckResult]services.State{"": services.NoCheck, "passing": services.Healthy} {
 		s := newFleet(t).server("web/a", "S", "h:1")

@@ -8,7 +8,7 @@ export const DRAINED = "/ctl/drained";
 export const concernsInstances = ({ path }) => /^(\/ctl\/link)?(\/ctl\/(unhealthy|drained))?\/services\//.test(path);
 
 // The states of /v1/services, the most urgent first.
-const STATES = ["unhealthy", "unusable", "draining", "drained", "healthy", "no-check"];
+const STATES = ["unhealthy", "unusable", "warning", "draining", "drained", "healthy", "no-check"];
 
 // An instance of /v1/services, as the page shows it. asOf is the time of that answer, in ms.
 export function instanceOf(listed, asOf) {
@@ -45,21 +45,21 @@ function routingOf({ standby, priority = 0, weight = 1 }) {
 }
 
 // Groups instances by service: [{ service, instances, counts, look }]. figures is the field "services" of /v1/services. Services
-// without a usable instance come first, then those with other instances too, and in each service those others.
+// without a usable instance come first, then those with warnings or other instances, which come first in their service.
 export function servicesOf(instances, figures) {
   const groups = new Map();
   for (const one of instances) {
     if (!groups.has(one.service)) groups.set(one.service, []);
     groups.get(one.service).push(one);
   }
-  const isUsable = (one) => one.isUsable;
+  const isWell = (one) => one.isUsable && one.state !== "warning";
   const urgency = ({ look }) => ["bad", "weak", ""].indexOf(look);
   return figures
     .map(({ service, counts, usable, total }) => ({
       service,
-      instances: groups.get(service).sort((a, b) => isUsable(a) - isUsable(b) || order(a.instance, b.instance)),
+      instances: groups.get(service).sort((a, b) => isWell(a) - isWell(b) || order(a.instance, b.instance)),
       counts,
-      look: usable === total ? "" : usable > 0 ? "weak" : "bad",
+      look: usable === total && !counts.warning ? "" : usable > 0 ? "weak" : "bad",
     }))
     .sort((a, b) => urgency(a) - urgency(b) || order(a.service, b.service));
 }

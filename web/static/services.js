@@ -16,7 +16,7 @@ import { plural } from "./value.js";
 const MOST = 500; // rows of a table that the page filters itself
 const TICK = 1_000; // ms between two updates of the times in the queues
 const POLL = 5_000; // ms between two requests for the sessions if the stream is quiet, which also notice a lost node or login
-const LOOKS = { unhealthy: "bad", unusable: "bad", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
+const LOOKS = { unhealthy: "bad", unusable: "bad", warning: "weak", draining: "weak", drained: "weak", healthy: "well", "no check": "free" };
 
 export class ServicesView {
   #target;

@@ -80,7 +80,7 @@ func parseValue(value []byte) (Instance, error) {
 	return in, err
 }
 
-// parseObject reads a JSON object. Unknown keys are for other readers of the file.
+// parseObject reads a JSON object. ParseMeta reads its other keys.
 func parseObject(value []byte) (in Instance, host string, err error) {
 	var raw struct{ Host, Port, Priority, Weight, Tags json.RawMessage }
 	if err := json.Unmarshal(value, &raw); err != nil {
@@ -242,13 +242,18 @@ func IsLabel(text string) bool {
 	return text != "" && len(text) <= 63
 }
 
+// host returns the IP address without brackets, or the host name.
+func (in Instance) host() string {
+	if in.Addr.IsValid() {
+		return in.Addr.String()
+	}
+	return in.Name
+}
+
 // String returns the instance as it stands in a URL: host:port, or a host if it has no port. An
 // IPv6 address has brackets.
 func (in Instance) String() string {
-	host := in.Name
-	if in.Addr.IsValid() {
-		host = in.Addr.String()
-	}
+	host := in.host()
 	if in.Addr.Is6() {
 		host = "[" + host + "]"
 	}

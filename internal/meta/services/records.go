@@ -36,9 +36,8 @@ type LinkedFile struct {
 	Value, Fields []byte
 	Rev           int64
 	Link          string
-	// LinkRev and LinkFields are the revision and the metadata of the link. Records.AddLink does not set them.
-	LinkRev    int64
-	LinkFields []byte
+	LinkFields    []byte
+	LinkRev       int64 // Records.AddLink does not set it
 }
 
 // Exists reports whether there is such a file.
@@ -76,11 +75,11 @@ func (all Records) AddFile(dir string, f LinkedFile) {
 	*all[path].fileIn(dir) = f
 }
 
-// AddLink records the session or TTL of a file, if AddFile has added that file before. linkPath and link
-// are the path and the content of the file's entry in ctl.Links.
-func (all Records) AddLink(dir, linkPath string, link []byte) {
+// AddLink records the session or TTL of a file, if AddFile has added that file before. linkPath, link
+// and fields are the path, the content and the fields of the file's entry in ctl.Links.
+func (all Records) AddLink(dir, linkPath string, link, fields []byte) {
 	if r := all[linkPath[len(ctl.Links)+len(dir):]]; r != nil && r.fileIn(dir).Exists() {
-		r.fileIn(dir).Link = string(link)
+		r.fileIn(dir).Link, r.fileIn(dir).LinkFields = string(link), fields
 	}
 }
 
@@ -129,7 +128,7 @@ func ReadRecords(v Searcher, globs ...string) Records {
 		search(top, func(f *store.File) {
 			all.AddFile(top, LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
 		})
-		search(ctl.Links+top, func(link *store.File) { all.AddLink(top, link.Path, link.Value) })
+		search(ctl.Links+top, func(link *store.File) { all.AddLink(top, link.Path, link.Value, link.Fields) })
 	}
 	return all
 }

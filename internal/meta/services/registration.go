@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -66,12 +67,12 @@ type RegistrationPlan struct {
 // Validate returns an error if the request contradicts itself.
 func (q *Registration) Validate() error {
 	switch {
-	case q.Check != "" && q.Check != proto.CheckPassing && q.Check != proto.CheckFailing:
-		return fmt.Errorf("check is %.40q, and has to be passing or failing", q.Check)
+	case !slices.Contains([]proto.CheckResult{"", proto.CheckPassing, proto.CheckWarning, proto.CheckFailing}, q.Check):
+		return fmt.Errorf("check is %.40q, and has to be passing, warning or failing", q.Check)
 	case q.Take != proto.TakeAny && q.Take != proto.TakeAbandoned && q.Take != proto.TakeFree:
 		return fmt.Errorf("take is %.40q, and has to be free or abandoned", q.Take)
 	case q.Output != "" && q.Check == "":
-		return errors.New("the output of a check needs check=failing")
+		return errors.New("the output of a check needs check=failing or check=warning")
 	case q.Since < 0:
 		return errors.New("since has to be the rev of the previous answer")
 	case q.Keep && q.Since == 0:
@@ -112,8 +113,11 @@ func (t *Tree) planRegistration(q *Registration, applied *RegistrationPlan) (*Re
 	}
 	r := ReadRecord(t.View, q.Path)
 	want := wantedFile{session: q.Session, value: q.Value, facts: linkFacts{IsChecked: q.Check != "", Since: q.Since}}
-	if q.Check == proto.CheckFailing {
+	switch q.Check {
+	case proto.CheckFailing:
 		want.failure = failureText(q.Output)
+	case proto.CheckWarning:
+		want.facts.Warning = failureText(cmp.Or(strings.TrimSpace(q.Output), "the check warns without a message"))
 	}
 	plan := &RegistrationPlan{State: proto.RegistrationState{Path: q.Path}}
 	if own, isKnown := r.valueOf(q.Session); q.Keep && isKnown && !bytes.Equal(own, q.Value) {
@@ -126,6 +130,8 @@ func (t *Tree) planRegistration(q *Registration, applied *RegistrationPlan) (*Re
 	}
 	if err := CheckRegistered(q.Path, want.value); err != nil {
 		plan.State.Warning = err.Error()
+	} else if _, err := ParseMeta(want.value); err != nil && IsInstance(q.Path, want.value) {
+		plan.State.Notice = err.Error()
 	}
 	if !q.DryRun && !t.lives(q.Session) {
 		return nil, ErrNoSession
@@ -221,17 +227,19 @@ func (w *wantedFile) describe(answer *proto.RegistrationState, drains Drains) {
 		answer.State, answer.Reason = string(Unhealthy), w.failure
 	default:
 		s := statusOfValue(answer.Path, w.value)
-		if s.State == NoCheck && w.facts.IsChecked {
+		if s.State == NoCheck && w.facts.Warning != "" {
+			s.State, s.Reason = Warning, w.facts.Warning
+		} else if s.State == NoCheck && w.facts.IsChecked {
 			s.State = Healthy
 		}
 		answer.State, answer.Reason = string(s.State), s.Reason
 	}
 }
 
-// maxFailure is the most bytes that the tree keeps of the output of a failed check.
+// maxFailure is the most bytes that the tree keeps of the output of a check.
 const maxFailure = 500
 
-// failureText returns the output of a failed check as one short line, which cannot be mistaken for a drain.
+// failureText returns the output of a check as one short line, which cannot be mistaken for a drain.
 func failureText(output string) string {
 	words := strings.FieldsFunc(strings.ToValidUTF8(output, "\uFFFD"), func(c rune) bool {
 		return unicode.IsSpace(c) || !unicode.IsPrint(c)

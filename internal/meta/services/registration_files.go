@@ -24,15 +24,29 @@ type linkFacts struct {
 	Since int64 `json:"since,omitempty"`
 	// Claimed is the revision of that write if a drain or an undrain has moved the file afterwards, or else 0.
 	Claimed int64 `json:"claimed,omitempty"`
+	// Warning says why the health check warns, or is "". It is the note's second line, because its JSON could
+	// be too long.
+	Warning string `json:"-"`
 }
 
 // facts returns the note of the file's link. It returns false if a client has written the link itself.
 func (f *LinkedFile) facts() (facts linkFacts, ok bool) {
 	text, ok := bytes.CutPrefix(origin.Note(f.LinkFields), []byte(factsMark))
+	text, warning, _ := bytes.Cut(text, []byte("\n"))
 	if !ok || json.Unmarshal(text, &facts) != nil {
 		return linkFacts{}, false
 	}
+	facts.Warning = string(warning)
 	return facts, true
+}
+
+// note is the inverse of LinkedFile.facts.
+func (facts linkFacts) note() []byte {
+	text, _ := json.Marshal(facts) // this type cannot fail
+	if facts.Warning != "" {
+		text = append(text, "\n"+facts.Warning...)
+	}
+	return append([]byte(factsMark), text...)
 }
 
 // claimRev returns the revision at which the file's owner has last claimed the path.
@@ -42,7 +56,7 @@ func (f *LinkedFile) claimRev() int64 {
 }
 
 // valueOf returns the registered value in the file of a session. It returns false if the session has no file
-// at the path, or if the file is unlisted and does not record the value.
+// at the path, or if the file is unlisted and does not record the whole value.
 func (r *Record) valueOf(session string) (value []byte, isKnown bool) {
 	switch {
 	case session == "":
@@ -82,6 +96,8 @@ func (w *wantedFile) content() (value, note []byte) {
 		return DrainedText(w.failure), CheckNote(w.value)
 	case w.failure != "":
 		return []byte(w.failure), CheckNote(w.value)
+	case w.facts.Warning != "":
+		return w.value, []byte(warningNote)
 	case w.facts.IsChecked:
 		return w.value, CheckNote(nil)
 	}
@@ -99,14 +115,14 @@ func (t *Tree) stepsToRepair(r *Record, w *wantedFile, keep bool) (steps []store
 	value, note := w.content()
 	facts, hasFacts := file.facts()
 	sameFacts := facts.IsChecked == w.facts.IsChecked && (w.isListed() || facts.IsLong == w.facts.IsLong)
-	sameNote := bytes.Equal(origin.Note(file.Fields), note) || keep && w.isListed() && (sameFacts || !hasFacts)
+	mayLackNote := keep && w.isListed() && (sameFacts || !hasFacts) && w.facts.Warning == "" && !HasWarning(file.Fields)
+	sameNote := bytes.Equal(origin.Note(file.Fields), note) || mayLackNote
 
 	if file.Session() != w.session || !bytes.Equal(file.Value, value) || !sameNote {
 		steps = append(steps, setStep(path, value, note))
 	}
-	if steps != nil || !hasFacts || !sameFacts {
-		text, _ := json.Marshal(w.facts) // this type cannot fail
-		steps = append(steps, setStep(ctl.Links+path, []byte(w.session), append([]byte(factsMark), text...)))
+	if steps != nil || !hasFacts || !sameFacts || facts.Warning != w.facts.Warning {
+		steps = append(steps, setStep(ctl.Links+path, []byte(w.session), w.facts.note()))
 	}
 	if other.Exists() {
 		steps = append(steps, store.Step{Kind: store.Del, Path: other.Path, Rev: store.Clobber})

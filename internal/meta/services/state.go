@@ -19,6 +19,7 @@ type State string
 // The states of an instance. See Record.Status for their precedence.
 const (
 	Healthy   State = "healthy"   // in the service's directory, and its health check succeeds
+	Warning   State = "warning"   // in the service's directory, and its health check warns
 	NoCheck   State = "no-check"  // in the service's directory, without a health check
 	Unusable  State = "unusable"  // in the service's directory, but DNS, templates or Prometheus skip it
 	Unhealthy State = "unhealthy" // out of the service's directory, because its health check fails
@@ -27,11 +28,13 @@ const (
 )
 
 // States returns all states.
-func States() []State { return []State{Healthy, NoCheck, Unusable, Unhealthy, Draining, Drained} }
+func States() []State {
+	return []State{Healthy, Warning, NoCheck, Unusable, Unhealthy, Draining, Drained}
+}
 
 // IsUsable reports whether an instance in this state is in rotation for all of its service's clients,
 // and is not being drained.
-func (s State) IsUsable() bool { return s == Healthy || s == NoCheck }
+func (s State) IsUsable() bool { return s == Healthy || s == Warning || s == NoCheck }
 
 // Status describes an instance. It is the JSON of "doozer services" and of /v1/services.
 type Status struct {
@@ -52,6 +55,8 @@ type Status struct {
 	DrainMark *DrainMark `json:"mark,omitempty"`
 
 	Tags []string `json:"tags,omitempty"`
+	// Meta is the result of ParseMeta. Only Records.Statuses sets it.
+	Meta map[string]string `json:"meta,omitempty"`
 	// Priority and Weight are nil if the registered value has no valid address.
 	Priority *uint16 `json:"priority,omitempty"`
 	Weight   *uint16 `json:"weight,omitempty"`
@@ -59,6 +64,8 @@ type Status struct {
 
 	// Parsed is the registered value, or nil if that has no address.
 	Parsed *Instance `json:"-"`
+
+	value []byte // the registered value, as far as the tree has it
 }
 
 // DrainMark describes the mark of a drained instance.
@@ -96,7 +103,7 @@ func (r *Record) Status() Status {
 	} else {
 		s.Address = string(value)
 	}
-	s.Tags = in.Tags
+	s.Tags, s.value = in.Tags, value
 
 	switch {
 	case r.DrainMark.Exists():
@@ -112,12 +119,15 @@ func (r *Record) Status() Status {
 		s.State, s.Reason = Unhealthy, s.Failure
 	case unusable != nil:
 		s.State, s.Reason = Unusable, unusable.Error()
-	case isChecked && s.Session != "": // A copied file has the note but no session, and nothing checks its health.
-		s.State = Healthy
-	default:
+	case !isChecked || s.Session == "": // A copied file has the note but no session, and nothing checks its health.
 		s.State = NoCheck
+	case HasWarning(file.Fields):
+		facts, _ := file.facts()
+		s.State, s.Reason = Warning, facts.Warning
+	default:
+		s.State = Healthy
 	}
-	if s.State.IsUsable() && isNested(r.Path) {
+	if s.State.IsUsable() && s.Reason == "" && isNested(r.Path) {
 		s.Reason = "DNS and Prometheus find it only with the directory " + path.Dir(dir)
 	}
 	return s
@@ -128,12 +138,24 @@ func (s *Status) HasTag(tag string) bool {
 	return slices.ContainsFunc(s.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
 }
 
+// addMeta sets Meta, or says in Reason why it is left out.
+func (s *Status) addMeta() {
+	if s.Parsed == nil {
+		return
+	}
+	var err error
+	if s.Meta, err = ParseMeta(s.value); err != nil && s.State.IsUsable() {
+		s.Reason = strings.TrimPrefix(s.Reason+"; callers get no metadata: "+err.Error(), "; ")
+	}
+}
+
 // Statuses describes the instances in the order of their paths. An instance is a standby if its
 // service lists one of a better Rank.
 func (all Records) Statuses() []Status {
 	list, best := make([]Status, 0, len(all)), make(map[string]int)
 	for _, r := range all.Sorted() {
 		s := r.Status()
+		s.addMeta()
 		if rank, has := best[s.Service]; s.Listed && s.Parsed != nil && (!has || s.Parsed.Rank() < rank) {
 			best[s.Service] = s.Parsed.Rank()
 		}

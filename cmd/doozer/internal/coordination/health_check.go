@@ -1,11 +1,13 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +21,7 @@ import (
 type healthFlags struct {
 	inv      *subcmd.Invocation
 	given    checkList
+	options  checkOptions
 	check    client.HealthCheck // runs all given checks; its Run is nil if there are none
 	checking sync.Mutex         // held while a check command runs
 }
@@ -30,6 +33,7 @@ func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 	s.given.addFlag(fs, "check-http", healthy+" only while this `URL` answers a GET request")
 	s.given.addFlag(fs, "check-tcp", healthy+" only while this `address`, host:port, accepts connections")
 	s.given.addFlag(fs, "check", healthy+" only while this `command` succeeds")
+	s.options.addFlags(fs)
 	fs.Var(subcmd.LimitFlag(&s.check.Interval), "check-interval", "the `time` between checks")
 	fs.Var(subcmd.LimitFlag(&s.check.Timeout), "check-timeout", "a check fails after this `time`")
 	fs.IntVar(&s.check.Failures, "check-failures", client.DefaultCheckFailures,
@@ -40,6 +44,16 @@ func (s *healthFlags) addFlags(fs *flag.FlagSet, healthy, unhealthy string) {
 func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 	s.inv = inv
 	s.check.NewReason = func(reason error) { inv.Report("the service is still unhealthy: %.500s", cli.OneLine(reason)) }
+	s.check.Warned = func(reason error) {
+		if reason == nil {
+			inv.Report("the check no longer warns")
+			return
+		}
+		inv.Report("the check warns: %.500s", cli.OneLine(reason))
+	}
+	if err := s.options.prepare(s.given); err != nil {
+		return subcmd.UsageError(err.Error())
+	}
 	runs := make([]checkFunc, len(s.given))
 	err := s.given.forEach(func(i int) (err error) {
 		runs[i], err = s.newCheck(s.given[i])
@@ -60,20 +74,30 @@ func (s *healthFlags) chooseCheck(inv *subcmd.Invocation) error {
 		// of the whole round is only a backstop.
 		timeout := s.check.Timeout
 		s.check.Timeout = max(timeout, time.Duration(len(runs))*timeout+time.Second) // max guards against an overflow
-		s.check.Run = func(ctx context.Context) error {
-			return s.given.forEach(func(i int) error { return runWithin(ctx, timeout, runs[i]) })
-		}
+		s.check.Run = func(ctx context.Context) error { return s.runAll(ctx, timeout, runs) }
 	}
 	return nil
 }
 
-// checkFunc runs a check once, and returns why it has failed, or nil.
+// runAll runs several checks in their order. It returns the first failure, or else the first warning.
+func (s *healthFlags) runAll(ctx context.Context, timeout time.Duration, runs []checkFunc) error {
+	warnings := make([]error, len(runs))
+	failure := s.given.forEach(func(i int) (err error) {
+		if err = runWithin(ctx, timeout, runs[i]); client.IsWarning(err) {
+			warnings[i], err = err, nil
+		}
+		return err
+	})
+	return cmp.Or(failure, s.given.forEach(func(i int) error { return warnings[i] }))
+}
+
+// checkFunc runs a check once, and returns why it fails or warns, or nil.
 type checkFunc = func(context.Context) error
 
 func (s *healthFlags) newCheck(given checkFlag) (checkFunc, error) {
 	switch given.name {
 	case "check-http":
-		return client.CheckHTTP(given.value)
+		return s.options.newHTTPCheck(given.value)
 	case "check-tcp":
 		return client.CheckTCP(given.value)
 	}
@@ -123,6 +147,9 @@ func (s *healthFlags) runCheck(ctx context.Context, command string) error {
 	reason := fmt.Sprint("check command: ", ended) // omit the command line, which can contain secrets
 	if text := strings.TrimSpace(string(output.bytes)); text != "" {
 		reason += ": " + text
+	}
+	if slices.Contains(s.options.warn, ended.ExitCode()) {
+		return client.Warn(errors.New(reason))
 	}
 	return errors.New(reason)
 }

@@ -84,7 +84,7 @@ func readRecords(
 			to.AddFile(dir, services.LinkedFile{Path: f.Path, Value: f.Value, Fields: f.Fields, Rev: f.Rev})
 		}
 		for _, link := range links.Files {
-			to.AddLink(dir, link.Path, link.Value)
+			to.AddLink(dir, link.Path, link.Value, link.Fields)
 		}
 	}
 	return nil

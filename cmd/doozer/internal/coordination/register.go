@@ -41,8 +41,15 @@ Otherwise /ctl/unhealthy/<path> says why.
   0.0.0.0:80, is refused. Other values that callers cannot use get a warning.
 - -check-http needs a 2xx status; redirects fail. -check runs in a shell, and
   its leftover processes are killed.
-- Several checks run in their order, and all must pass. They share one
-  -check-interval, -check-timeout and -check-failures.
+- With -check-warn 1,429, exit status 1 and HTTP status 429 mean "warning, and
+  still listed", as in Consul. Without it, each failure counts.
+- Keep a secret header in a file, and give -check-header @file. That file and
+  the one of -check-ca are read for each check. With a header other than Host,
+  a reason omits the text of the service's answer.
+- Several checks run in their order, and all must pass or warn. They share the
+  other -check flags, so each -check-http gets all headers.
+- -meta turns the value into JSON with metadata, which callers can read. See
+  "doozer help doc/services.md#metadata".
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".
@@ -67,6 +74,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 	Setup: func(fs *flag.FlagSet) subcmd.Action {
 		var s service
 		s.health.addFlags(fs, "list the service", "unlist the service")
+		fs.Func("meta", "add this `key=value` to the instance's metadata; repeatable", s.addMeta)
 		fs.Func("drain", "wait this `time` between unlisting the service and stopping the command", s.setDrain)
 		fs.BoolVar(&s.startAnyway, "start-anyway", false,
 			"start the command at once, and register it as soon as the cluster serves")
@@ -79,6 +87,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 type service struct {
 	file        string
 	value       []byte
+	meta        map[string]string // from -meta
 	health      healthFlags
 	failure     latestFailure
 	drain       time.Duration
@@ -90,6 +99,18 @@ type service struct {
 	reportMu      sync.Mutex
 	isListed      bool // the cluster has confirmed the instance's file
 	awaitsListing bool // the service has become healthy, which is reported once it is listed
+}
+
+func (s *service) addMeta(pair string) error {
+	key, value, hasValue := strings.Cut(pair, "=")
+	if key == "" || !hasValue {
+		return errors.New("it has the form key=value, as in version=1.2")
+	}
+	if s.meta == nil {
+		s.meta = make(map[string]string)
+	}
+	s.meta[key] = value
+	return nil
 }
 
 func (s *service) setDrain(text string) (err error) {
@@ -109,6 +130,11 @@ func (s *service) runRegistered(ctx context.Context, inv *subcmd.Invocation, arg
 	s.file, s.value = file, []byte(args[1])
 	if err := services.CheckConnectable(s.file, s.value); err != nil { // -start-anyway cannot wait for a node's answer
 		return subcmd.UsageError(fmt.Sprintf("%s: %v", s.file, err))
+	}
+	if s.meta != nil {
+		if s.value, err = services.AddMeta(s.value, s.meta); err != nil {
+			return subcmd.UsageError(fmt.Sprintf("-meta cannot be added to the value: %v", err))
+		}
 	}
 	s.warnOfValue(inv)
 	s.health.check.Changed = func(reason error) { s.reportHealth(inv, reason) }
@@ -141,7 +167,7 @@ func registeredPath(arg string) (string, error) {
 }
 
 // warnOfValue warns if the value to register is blank, or if DNS, templates or Prometheus would skip the
-// instance because of its value or path.
+// instance because of its value or path, or its metadata because of its size.
 func (s *service) warnOfValue(inv *subcmd.Invocation) {
 	err := services.CheckRegistered(s.file, s.value)
 	s.isUnusable = err != nil
@@ -149,6 +175,8 @@ func (s *service) warnOfValue(inv *subcmd.Invocation) {
 		inv.WarnOfNoValue(string(s.value))
 	} else if s.isUnusable {
 		inv.Warn("%s is registered anyway, but is unusable: %v", s.file, err)
+	} else if _, err := services.ParseMeta(s.value); err != nil && services.IsInstance(s.file, s.value) {
+		inv.Warn("%s is registered, but callers get no metadata: %v", s.file, err)
 	}
 }
 

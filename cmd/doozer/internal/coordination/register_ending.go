@@ -47,7 +47,7 @@ func (f *latestFailure) observe(check *client.HealthCheck) {
 	check.Run = func(ctx context.Context) error {
 		err := run(ctx)
 		switch {
-		case err == nil:
+		case err == nil, client.IsWarning(err):
 			f.reason.Store(nil)
 		case ctx.Err() == nil:
 			f.reason.Store(new(redact.Message(cli.OneLine(err))))

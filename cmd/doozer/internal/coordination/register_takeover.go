@@ -139,7 +139,7 @@ func (t *trial) passesCheck(ctx context.Context) bool {
 		return false
 	}
 	err := runWithin(ctx, t.check.Timeout, t.check.Run)
-	if err == nil {
+	if err == nil || client.IsWarning(err) {
 		return true
 	}
 	if t.failures++; t.failures >= t.check.Failures && ctx.Err() == nil && t.reasons.Admit(err.Error(), time.Now()) {

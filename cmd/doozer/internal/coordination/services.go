@@ -28,12 +28,14 @@ argument is a name such as web, an instance such as web/a, or a path.
     web      b         10.0.0.2:80  drained  server[85]@h2  new disk (by ann)
 
 - healthy: it is listed, and passes its health check.
+- warning: it is listed, and its health check warns.
 - no-check: it is listed, and has no health check.
 - unusable: it is listed, but DNS, templates or Prometheus leave it out.
 - unhealthy: it is unlisted, because its check fails.
 - drained: it is unlisted by "doozer drain". Without an OWNER, no server runs.
 - draining: its server has not reacted to the drain, and lists it while healthy.
-- -o json also has tags, priority, weight and standby, and each drain in "mark".
+- -o json also has tags, meta, priority, weight and standby, and each drain in
+  "mark".
 - -gone lists the instances that have left within the last day and are not back,
   with the time and the CAUSE: unregistered, expired or unknown. REASON has the
   last failed check, and the exit status or signal under "doozer register". It

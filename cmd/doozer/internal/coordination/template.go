@@ -58,7 +58,8 @@ changes. The file - means standard output. Functions:
   exists "/a"        whether there is such a file
   service "web"      the valid instances in /services/web, or in a directory.
                      Each prints as host:port, and has .ID .Host .Port .Weight
-                     .Priority .Tags, and .Standby if a better one is listed
+                     .Priority .Tags .Meta, .Warning if its check warns, and
+                     .Standby if a better one is listed
   withTag "eu"       selects instances: service "web" | withTag "eu";
                      withoutTag selects the others. Both ignore case
   json .Value        JSON as data, for . and index; it may have comments. Its

@@ -24,7 +24,7 @@ func sampleFiles() *Files {
 		"/app/db/port": "5432", "/app/db/tls/on": "no", "/app/db-2": "", "/app/motd": "a\nb\n", "/apple": "x",
 
 		"/services/two/a": "10.0.0.1:80",
-		"/services/two/b": `{"host":"10.0.0.2","priority":1,"tags":["us"]}`,
+		"/services/two/b": `{"host":"10.0.0.2","priority":1,"tags":["us"],"zone":"b"}`,
 		"/services/a.b/a": "10.0.0.2:80",
 		"/services/web/a": "10.0.0.1:80\n",
 		"/services/web/b": `{"host":"2001:db8::1","port":"81","weight":2,"tags":["canary"]}`,
@@ -92,6 +92,7 @@ func TestDataFunctions(t *testing.T) {
 		{`{{service "web" | withTag "Canary"}} {{service "web" | withoutTag "canary"}}`, "[[2001:db8::1]:81] [10.0.0.1:80]"},
 		{`{{$s := service "two"}}{{range withTag "us" $s}}{{.Standby}}{{end}} {{(index $s 1).Standby}}`, "false true"},
 		{`{{service "web" | withTag "can" | toJson}}`, "[]"},
+		{`{{range service "two"}}{{.Meta.zone | default "-"}}{{index .Meta "zone"}} {{.Warning}};{{end}}`, "- false;bb false;"},
 		{`{{service "web" | joinList " "}}`, "10.0.0.1:80 [2001:db8::1]:81"},
 		{
 			`{{range service "/services/web"}}{{.ID}} {{.Host}} {{.Port}} {{.Weight}} {{.Tags}};{{end}}`,

@@ -25,6 +25,9 @@ func withOptionalKey(v any, key string) any {
 	if object, ok := v.(unquotedKeys); ok {
 		v = map[string]any(object)
 	}
+	if meta, ok := v.(map[string]string); ok {
+		return map[string]string{key: meta[key]}
+	}
 	if object, isObject := v.(map[string]any); isObject || v == nil {
 		return map[string]any{key: object[key]}
 	}

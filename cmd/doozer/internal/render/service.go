@@ -15,10 +15,12 @@ type instance struct {
 	ID, Host               string
 	Port, Priority, Weight int
 	Tags                   []string
+	Meta                   map[string]string `json:",omitempty"`
 
 	addr      string
 	rank      int
 	isStandby bool
+	warns     bool
 }
 
 // String returns host:port, as it stands in a URL.
@@ -27,6 +29,10 @@ func (in instance) String() string { return in.addr }
 // Standby reports whether another instance in the same list has a better rank: see
 // services.Instance.Rank. It is a method, so that toJson omits it.
 func (in instance) Standby() bool { return in.isStandby }
+
+// Warning reports whether the instance's health check warns. It is a method, so that a warning changes only the
+// output of templates that ask for it, and not that of toJson.
+func (in instance) Warning() bool { return in.warns }
 
 // markStandbys sets isStandby for each instance whose rank, which follows from priority and weight, is
 // worse than the best in the list. It returns the list.
@@ -64,9 +70,14 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 		if in.Addr.IsValid() {
 			host = in.Addr.String()
 		}
+		meta, err := services.ParseMeta(l.Value(f.Path))
+		if err != nil {
+			l.warnf("%s: %v", f.Path, err)
+		}
 		list = append(list, instance{
 			ID: path.Base(f.Path), Host: host, Port: int(in.Port), Priority: int(in.Priority), Weight: int(in.Weight),
-			Tags: append([]string{}, in.Tags...), addr: in.String(), rank: in.Rank(),
+			Tags: append([]string{}, in.Tags...), Meta: meta,
+			addr: in.String(), rank: in.Rank(), warns: services.HasWarning(l.files[f.Path].Fields),
 		})
 	}
 	return markStandbys(list), err

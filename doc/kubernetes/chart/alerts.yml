@@ -439,9 +439,9 @@ groups:
       - alert: DoozerServiceDown
         expr: |
           max by (job, service) (label_replace(label_join(
-            max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+            max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|warning|no-check"}[1d])) > 0
               and on (job) (doozerd_services_omitted == 0)
-            or max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|no-check"}[1d])) > 0
+            or max by (job, service, exported_service) (max_over_time(doozerd_service_instances{state=~"healthy|warning|no-check"}[1d])) > 0
               and on (job, service, exported_service) (
                 doozerd_service_instances{state="healthy"} and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members)
               )
@@ -450,7 +450,7 @@ groups:
             "target_service", "", "service"), "service", "$1", "exported_service", "(.+)"))
           and on (job) (doozerd_services_omitted and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members))
           unless on (job, service) label_replace(label_join(
-            doozerd_service_instances{state=~"healthy|no-check"} > 0
+            doozerd_service_instances{state=~"healthy|warning|no-check"} > 0
               and on (job, instance) (doozerd_members_heard >= doozerd_quorum_members),
             "target_service", "", "service"), "service", "$1", "exported_service", "(.+)")
         for: 1m

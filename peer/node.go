@@ -59,6 +59,7 @@ type node struct {
 	savedAt      atomic.Int64         // about when the journal last reported a write
 	lease        atomic.Int64         // when the read lease ends, as of the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
+	reports      reportQueues         // the reports of mirrors on their way to other nodes
 	sick         atomic.Bool          // Clients should prefer other nodes: see noteSickness.
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate
 	linkLog      handshake.LimitedLog // logs links that begin and end
@@ -298,6 +299,8 @@ func (n *node) acceptPeer(conn *proto.Conn, req *proto.Request, known func()) {
 	switch {
 	case hello.Clients:
 		n.sendLoad(conn, req)
+	case hello.Watchers:
+		n.answerWatchers(conn, req)
 	case hello.Want == handshake.NoLink:
 		n.answerQuestion(conn)
 	case hello.Want != "" && hello.Want != n.me.ID:

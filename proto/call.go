@@ -70,6 +70,7 @@ type Call struct {
 	Instances bool
 	Program   []byte
 	Mirror    []byte
+	Unlisted  bool
 }
 
 // keepSteps is how many steps a Call keeps memory for. Longer transactions are rare.
@@ -156,6 +157,8 @@ func (c *Call) Decode(frame []byte) error {
 			c.Program = r.Bytes()
 		case 37:
 			c.Mirror = r.Bytes()
+		case 38:
+			c.Unlisted = r.Varint() != 0
 		default:
 			continue
 		}

@@ -690,6 +690,7 @@ type Request struct {
 	Instances     *bool                  `protobuf:"varint,35,opt,name=instances" json:"instances,omitempty"`                      // of LIST and FOLLOW: each file has Response.instance
 	Program       *string                `protobuf:"bytes,36,opt,name=program" json:"program,omitempty"`                           // of WATCH, WAIT and FOLLOW: the sender, as in "shop[311]@web7", for WATCHERS
 	Mirror        *string                `protobuf:"bytes,37,opt,name=mirror" json:"mirror,omitempty"`                             // of WATCH and FOLLOW: the watch feeds the mirror with this random id, which answers the flag ASK
+	Unlisted      *bool                  `protobuf:"varint,38,opt,name=unlisted" json:"unlisted,omitempty"`                        // of WATCH, WAIT and FOLLOW: the sender only saves or relays the changes, so WATCHERS leaves it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,6 +933,13 @@ func (x *Request) GetMirror() string {
 		return *x.Mirror
 	}
 	return ""
+}
+
+func (x *Request) GetUnlisted() bool {
+	if x != nil && x.Unlisted != nil {
+		return *x.Unlisted
+	}
+	return false
 }
 
 // Instance is the value of a file, read as the registration of a server.
@@ -1470,7 +1478,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\x9b\t\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\xb7\t\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1503,7 +1511,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x06holder\x18\" \x01(\x0e2\x16.doozer.Request.HolderR\x06holder\x12\x1c\n" +
 	"\tinstances\x18# \x01(\bR\tinstances\x12\x18\n" +
 	"\aprogram\x18$ \x01(\tR\aprogram\x12\x16\n" +
-	"\x06mirror\x18% \x01(\tR\x06mirror\"\xd2\x02\n" +
+	"\x06mirror\x18% \x01(\tR\x06mirror\x12\x1a\n" +
+	"\bunlisted\x18& \x01(\bR\bunlisted\"\xd2\x02\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +

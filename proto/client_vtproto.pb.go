@@ -46,6 +46,18 @@ func (m *Request) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Unlisted != nil {
+		i--
+		if *m.Unlisted {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xb0
+	}
 	if m.Mirror != nil {
 		i -= len(*m.Mirror)
 		copy(dAtA[i:], *m.Mirror)
@@ -914,6 +926,9 @@ func (m *Request) SizeVT() (n int) {
 	if m.Mirror != nil {
 		l = len(*m.Mirror)
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Unlisted != nil {
+		n += 3
 	}
 	n += len(m.unknownFields)
 	return n

@@ -85,6 +85,7 @@ type conn struct {
 	// because this client learns a revision: see tellsRev.
 	watchesAll atomic.Int32
 
+	program   string      // the name that the client has sent with its latest watch; only the reader uses it
 	savesTree atomic.Bool // the client writes the node's journal: it sees each change at once, durable or not
 
 	running sync.WaitGroup // workers and streams; none is added once closed

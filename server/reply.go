@@ -18,6 +18,7 @@ const (
 	isDel = int32(proto.Response_DEL_EVENT)
 	more  = int32(proto.Response_MORE)
 
+	isAsk      = int32(proto.Response_ASK)
 	isDurable  = int32(proto.Response_DURABLE)
 	reasonKept = int32(proto.Response_REASON_KEPT)
 )

@@ -35,6 +35,8 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_SELF:     (*conn).serveSelf,
 		proto.Request_STATUS:   (*conn).serveStatus,
 		proto.Request_CLIENTS:  (*conn).serveClients,
+		proto.Request_WATCHERS: (*conn).serveWatchers,
+		proto.Request_REPORT:   (*conn).serveReport,
 		proto.Request_GETDIR:   (*conn).serveGetDir,
 		proto.Request_WALK:     (*conn).serveWalk,
 		proto.Request_LIST:     (*conn).serveWalk,

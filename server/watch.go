@@ -8,6 +8,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/durable"
+	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/meta/services"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
@@ -85,6 +86,8 @@ type watchStream struct {
 	hasBegun   bool // begin was called
 	coversAll  bool // the watch counts in conn.watchesAll
 
+	follower followers.Entry // lists the watch for WATCHERS
+
 	turn *moveTurn // nil unless the client follows the list of nodes with this watch
 }
 
@@ -92,6 +95,9 @@ type watchStream struct {
 func (c *conn) newWatchStream(i int32) (*watchStream, error) {
 	g, err := c.compileGlob(i)
 	if err != nil {
+		return nil, err
+	}
+	if err := api.CheckMirrorID(string(c.call.Mirror)); err != nil {
 		return nil, err
 	}
 	r := api.WatchRequest{Who: c.who, Glob: g, OneFile: true, From: c.call.Rev, Previous: c.call.Previous}
@@ -127,6 +133,9 @@ func (w *watchStream) start(send func(*watchStream, context.Context) error) erro
 		w.cleanUp()
 		return err
 	}
+	if w.request.Until == 0 && !w.call.Unlisted && !w.savesTree.Load() {
+		w.srv.limits.Followers.Add(&w.follower, w.describeFollower(), &w.memory)
+	}
 	if !w.request.OneChange || !s.trySleep() { // A WAIT has nothing to do before its watch wakes it.
 		w.srv.workers.add(s)
 	}
@@ -153,6 +162,7 @@ func (w *watchStream) begin(ctx context.Context) error {
 		}
 	}
 	if r := &w.request; r.Until == 0 && !r.OneChange {
+		w.follower.Attach(w.changes, w.request.From)
 		w.enrolForHandOver()
 		if w.coversAll = r.Glob.String() == "/**"; w.coversAll {
 			w.watchesAll.Add(1)
@@ -208,6 +218,7 @@ func (w *watchStream) open() error {
 
 // cleanUp implements streamTask. It ends the watch, whose last changes may be unsent.
 func (w *watchStream) cleanUp() {
+	w.follower.Remove()
 	if w.watch == nil {
 		return
 	}
@@ -238,7 +249,7 @@ func (w *watchStream) sendEvents(ctx context.Context) error {
 		}
 		w.sent++
 		r := watchReply(ev)
-		if w.addInstance(&r, ev); !w.awaitSend(w.index, &r) {
+		if w.addInstance(&r, ev); !w.awaitSend(w.index, &r) || !w.sendAsk(w.follower.AskAfter(ev)) {
 			return context.Canceled
 		}
 	}
@@ -308,6 +319,8 @@ func (w *watchStream) Flush() error {
 // history.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
 	switch {
+	case !w.sendAsk(w.follower.AskIfIdle(w.cfg.Store)):
+		return nil, context.Canceled
 	case w.request.Until == 0:
 		return nil, errAsleep
 	case w.watch.Quiet():

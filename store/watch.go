@@ -136,6 +136,9 @@ func (w *Watch) WakeWith(wake func()) {
 	}
 }
 
+// Wake signals Ready, or calls the function of WakeWith, although the watch may have no changes.
+func (w *Watch) Wake() { w.signalReady() }
+
 func (w *Watch) signalReady() {
 	if w.wake.Load() == nil {
 		select {

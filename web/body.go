@@ -153,7 +153,7 @@ func discardBody(w http.ResponseWriter, r *http.Request, begun time.Time) {
 // some libraries always send one.
 func checkNoBody(verb proto.Request_Verb, r *http.Request) error {
 	switch verb {
-	case proto.Request_SET, proto.Request_TXN, proto.Request_ESET:
+	case proto.Request_SET, proto.Request_TXN, proto.Request_ESET, proto.Request_REPORT:
 		return nil
 	case proto.Request_WATCH:
 		if r.Method == http.MethodPost {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/api/tally"
 	"github.com/ha/doozer/internal/ctl"
@@ -42,6 +43,7 @@ func (s *Server) nodeMetrics(to metrics, st *proto.Status) {
 	gauge(to, "clients_max", "Limit on client connections (-max-clients).", st.MaxClients)
 	gauge(to, "client_watches", "Watches of clients, and their other requests that can wait without limit.", st.Streams)
 	gauge(to, "client_watches_max", "Limit on the watches of clients (-max-watches).", st.MaxStreams)
+	gauge(to, "mirrors_rejecting", "Mirrors at this node whose check rejects their files.", followers.CountRejecting(st.Rejections))
 	gauge(to, "client_memory_bytes", "Memory of clients' connections, watches and open requests.", s.limits.Ledger.Used())
 	gauge(to, "client_memory_max_bytes", "Limit on the memory of clients.", s.limits.Most().Memory)
 	gauge(to, "client_reads_waiting", "Expensive reads that wait for their turn.", s.limits.Ledger.WaitingReads())

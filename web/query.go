@@ -29,7 +29,13 @@ var mayBeEmpty = []string{"label"}
 // parseQuery reads the parameters of a request. Each known parameter may occur once. An unknown
 // parameter is an error, because a typo must not count as an omission. In a write, an empty parameter is
 // an error too, because it may come from a script's unset variable. In a read, it counts as missing.
-func (rq *request) parseQuery(known ...string) *query {
+func (rq *request) parseQuery(known ...string) *query { return rq.parseQueryWithList("", known...) }
+
+// parseQueryWithList is parseQuery with a further parameter, list, that may occur several times.
+func (rq *request) parseQueryWithList(list string, known ...string) *query {
+	if list != "" {
+		known = append(known, list)
+	}
 	values, err := url.ParseQuery(rq.r.URL.RawQuery)
 	q := &query{values: values}
 	if err != nil {
@@ -44,7 +50,7 @@ func (rq *request) parseQuery(known ...string) *query {
 			q.fail("unknown parameter %q; the revision of a write is in the header If-Match", name)
 		case !isKnown:
 			q.fail("unknown parameter %.80q; known are %v", name, known)
-		case len(given) > 1:
+		case len(given) > 1 && name != list:
 			q.fail("%s is given %d times", name, len(given))
 		case given[0] == "" && !reads && !slices.Contains(mayBeEmpty, name):
 			q.fail("the parameter %s is empty: give it a value, or leave it out", name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/access"
@@ -48,6 +49,8 @@ type sharedWatch struct {
 	index   int // the watch's index in the request's list
 	spec    watchSpec
 	awaited atomic.Int64 // the revision of the change that waits for the disks, or 0
+
+	follower *followers.Entry // lists the watch for /v1/watchers; may be nil
 
 	// stream.mu protects the following fields.
 	changes *visible.Changes // nil before the watch begins, and after its end
@@ -227,6 +230,7 @@ func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
 
 func (w *sharedWatch) follow(ctx context.Context) error {
 	st := w.stream
+	defer w.follower.Remove()
 	if w.index > 0 { // The first watch uses the request's own share of the limit on watches.
 		if err := st.limits.AdmitSharedWatch(st.memory); err != nil {
 			return err
@@ -242,6 +246,7 @@ func (w *sharedWatch) follow(ctx context.Context) error {
 	}
 	defer release()
 	defer w.Keep(store.Kept{})
+	w.follower.Attach(changes, w.spec.after.rev+1)
 
 	st.mu.Lock()
 	if w.changes = changes; w.spec.isNew {
@@ -266,6 +271,9 @@ func (w *sharedWatch) addChange(ev *store.Event) {
 	w.sent.moveTo(positionAfter(ev, w.changes))
 	w.addIndex()
 	st.encodeChange(&st.out, ev, w.sent, w.index, w.spec.parsed)
+	if rev := w.follower.AskAfter(ev); rev > 0 {
+		st.out.addAsk(w.index, rev)
+	}
 }
 
 func (w *sharedWatch) sendEnd(why error) error {
@@ -357,7 +365,11 @@ func (w *sharedWatch) Idle() (wake <-chan time.Time, err error) {
 	st := w.stream
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if !w.addPositionIfDue() {
+	ask := w.follower.AskIfIdle(st.cfg.Store)
+	if ask > 0 {
+		st.out.addAsk(w.index, ask)
+	}
+	if !w.addPositionIfDue() && ask == 0 {
 		return nil, nil
 	}
 	return nil, st.out.flush()

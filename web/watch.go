@@ -13,6 +13,7 @@ import (
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
@@ -57,11 +58,17 @@ func (rq *request) serveWatch() error {
 		release()
 		return rq.acceptWatch(check)
 	}
+	entries, unlist, err := rq.addFollowers([]watchSpec{spec})
+	if err != nil {
+		release()
+		return err
+	}
 	w := &watchStream{Server: rq.Server, memory: rq.place.Holder, changes: changes, sent: spec.after, period: period}
-	w.client, w.parsed = rq.balanced(), parsed
+	w.client, w.parsed, w.follower = rq.balanced(), parsed, entries[0]
+	w.follower.Attach(changes, spec.after.rev+1)
 	w.durableBeats = rq.r.Header.Get(seenHeader) == "" && !spec.glob.AndBelow().MatchesStatusFiles()
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(w.period.Milliseconds(), 10))
-	return rq.serveDetached(w.run, release)
+	return rq.serveDetached(w.run, func() { unlist(); release() })
 }
 
 const (
@@ -182,6 +189,8 @@ type watchStream struct {
 	memory  *api.Holder
 	parsed  bool // each change has the fields of an instance
 
+	follower *followers.Entry // lists the watch for /v1/watchers; may be nil
+
 	period time.Duration // the time between two heartbeats
 	beatAt time.Time     // when the next beat is due; the first one is due at once
 	beat   *time.Timer   // fires at beatAt
@@ -246,6 +255,9 @@ func (w *watchStream) run(ctx context.Context, out frames) error {
 func (w *watchStream) addChange(ev *store.Event) {
 	w.sent.moveTo(positionAfter(ev, w.changes))
 	w.encodeChange(&w.out, ev, w.sent, noIndex, w.parsed)
+	if rev := w.follower.AskAfter(ev); rev > 0 {
+		w.out.addAsk(noIndex, rev)
+	}
 }
 
 // moveTo advances the position of a watch.
@@ -313,6 +325,11 @@ func (w *watchStream) Flush() error { return w.out.flush() }
 // such a heartbeat, because the history of the client's next node may not reach back to an older
 // position.
 func (w *watchStream) Idle() (wake <-chan time.Time, err error) {
+	if rev := w.follower.AskIfIdle(w.cfg.Store); rev > 0 {
+		if w.out.addAsk(noIndex, rev); w.Flush() != nil {
+			return nil, w.out.err
+		}
+	}
 	isDue := !time.Now().Before(w.beatAt)
 	if isDue {
 		now, pause := time.Now(), untilGrid(w.period)

@@ -32,6 +32,11 @@ func (rq *request) serveWatches() error {
 		return err
 	}
 
+	entries, unlist, err := rq.addFollowers(specs)
+	if err != nil {
+		return err
+	}
+
 	st := &sharedStream{
 		client: rq.balanced(), memory: rq.place.Holder,
 		Server: rq.Server, who: rq.who, meter: connOf(rq.r).meter(),
@@ -41,11 +46,11 @@ func (rq *request) serveWatches() error {
 		if spec.isNew {
 			spec.after = rq.positionBefore(spec.glob, 0)
 		}
-		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after})
+		st.watches = append(st.watches, &sharedWatch{stream: st, index: i, spec: spec, sent: spec.after, follower: entries[i]})
 		rq.globBytes += spec.glob.Size()
 	}
 	rq.w.Header().Set(beatHeader, strconv.FormatInt(st.period.Milliseconds(), 10))
-	return rq.serveDetached(st.run, func() {})
+	return rq.serveDetached(st.run, unlist)
 }
 
 // parseWatches reads a list of watches from JSON.

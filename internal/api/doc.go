@@ -10,6 +10,7 @@
 //	is a file deleted since a write's revision?    compare_and_set.go
 //	does a lock's holder get time to stop?         holders.go
 //	what does a watch cover, and when does it end? watch_open.go: OpenWatch
+//	who follows a path, and who may see that?      watchers.go, and package followers
 //	which fields does an instance have?            instance_fields.go
 //	is an instance listed, or drained?             instances.go, drains.go
 //	may another client or watch begin?             limits.go: Limits

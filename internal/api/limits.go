@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api/balance"
+	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/sys/bounded"
 	"github.com/ha/doozer/proto"
 )
@@ -130,6 +131,8 @@ type Limits struct {
 	Balancer balance.Balancer       // spreads TCP and HTTP clients over the members
 	Bulk     proto.ReadBufferBudget // the memory for large requests
 	Ledger   Ledger                 // the memory that each user's clients make the node keep
+
+	Followers followers.Registry // the watches at both ports, and the reports of their mirrors
 
 	most LimitsConfig
 

@@ -17,6 +17,7 @@ import (
 //
 //	what                                    how it is charged                 beyond the limit
 //	connections and watches                 before they begin                 refused
+//	the message of a mirror's rejection     when it arrives                   dropped
 //	open requests and writes, and buffers   as they grow                      throttled: Holder.IsThrottled
 //	expensive reads                         before they build                 they wait: limits_turns.go
 //	old trees and values, HTTP's answers    each second: limits_readers.go    disconnected
@@ -346,6 +347,9 @@ func (l *Limits) ReserveClient(h *Holder, bytes int, standing Standing) error {
 func (l *Limits) ReserveWatch(h *Holder, bytes int) error {
 	return l.refuseMemory(h.reserve(bytes, watchShare, 0))
 }
+
+// ReserveReport charges the memory of a mirror's report to h, until the caller calls h.Release.
+func (h *Holder) ReserveReport(bytes int) (ok bool) { return h.reserve(bytes, watchShare, 0) == "" }
 
 // refuseMemory returns the error for a result of Holder.reserve.
 func (l *Limits) refuseMemory(why string) error {

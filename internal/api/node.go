@@ -36,6 +36,10 @@ type Node interface {
 	Status(ctx context.Context) (*proto.Status, error)
 	// Clients returns the busiest clients of all nodes. It is only for administrators.
 	Clients(ctx context.Context) *proto.Load
+	// Watchers returns the watches of all nodes for a query with a revision, whoever may see them: see ListWatchers.
+	Watchers(ctx context.Context, q *proto.WatchersQuery) *proto.Watchers
+	// ForwardReports passes the reports of mirrors to the node with an id, which serves their stream.
+	ForwardReports(ctx context.Context, id string, reports []*proto.ForwardedReport) error
 	// Journals returns the state of the other nodes' journals by node id, as of some seconds ago. The
 	// caller must not change the map.
 	Journals() map[string]*proto.OwnJournal

@@ -44,6 +44,7 @@ func AddUsage(st *proto.Status, tree *store.Store, limits *Limits) {
 		st.Quotas = append(st.Quotas, proto.QuotaStatus{Dir: q.Dir, Bytes: q.Used, MaxBytes: statusLimit(q.Max)})
 	}
 
+	st.Rejections = limits.Followers.Rejections()
 	used := limits.Usage()
 	st.Clients, st.MaxClients = used.Clients, limits.most.Clients
 	st.Streams, st.MaxStreams = used.Watches, limits.most.Watches

@@ -13,6 +13,7 @@ import (
 	"github.com/ha/doozer/internal/api/durable"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
+	"github.com/ha/doozer/internal/meta/watchers"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
@@ -148,6 +149,15 @@ func (n *Node) Status(context.Context) (*proto.Status, error) {
 
 // Clients implements api.Node.
 func (n *Node) Clients(context.Context) *proto.Load { return new(proto.Load) }
+
+// Watchers implements api.Node.
+func (n *Node) Watchers(ctx context.Context, q *proto.WatchersQuery) *proto.Watchers {
+	rows, _ := n.Limits().Followers.Look(ctx, n.Tree, q)
+	return &proto.Watchers{Rev: q.Rev, Watchers: watchers.Merge(rows)}
+}
+
+// ForwardReports implements api.Node. There are no other nodes, so their streams have ended.
+func (n *Node) ForwardReports(context.Context, string, []*proto.ForwardedReport) error { return nil }
 
 // Journals implements api.Node.
 func (n *Node) Journals() map[string]*proto.OwnJournal { return nil }

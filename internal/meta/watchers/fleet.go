@@ -55,13 +55,22 @@ func List(ctx context.Context, look Look, paths []string, rev int64) (*Fleet, er
 	return newFleet(list, returnTime), nil
 }
 
+// ListUnasked is List for the latest revision, but asks no mirror. So most mirrors count as behind.
+func ListUnasked(ctx context.Context, look Look, paths []string) (*Fleet, error) {
+	list, err := look(ctx, &proto.WatchersQuery{Paths: paths})
+	if err != nil {
+		return nil, err
+	}
+	return newFleet(list, returnTime), nil
+}
+
 // Count returns how many programs follow the paths, and whether all nodes have answered. It asks no mirror.
 func Count(ctx context.Context, look Look, paths []string) (programs int, isComplete bool, err error) {
-	list, err := look(ctx, &proto.WatchersQuery{Paths: paths})
+	f, err := ListUnasked(ctx, look, paths)
 	if err != nil {
 		return 0, false, err
 	}
-	return countPrograms(list.Watchers), len(list.Silent) == 0, nil
+	return countPrograms(f.Watchers), len(f.Silent) == 0, nil
 }
 
 // Change is a change for which Await waits.

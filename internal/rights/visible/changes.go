@@ -52,6 +52,9 @@ func (c *Changes) WakeWith(wake func()) {
 	}
 }
 
+// Wake makes Receive look for changes again, and so call the Receiver's Idle. Any goroutine may call it.
+func (c *Changes) Wake() { c.watch.Wake() }
+
 // Close ends the watch.
 func (c *Changes) Close() {
 	c.watch.Close()

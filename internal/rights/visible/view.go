@@ -263,12 +263,12 @@ func (v View) lists(path string) bool {
 
 // HideStatus removes from a node's status what would tell a user about hidden files: the memory use, the
 // numbers of bytes, sessions, clients, watches, writes and refusals, and the quotas of directories that
-// the user may not read as a whole. It removes nothing if who.ListsAll("/").
+// the user may not read as a whole. It removes none of these if who.ListsAll("/").
 func HideStatus(st *proto.Status, who *rights.User) {
 	if st.SessionUse != nil && !who.IsAdmin() {
 		st.SessionUse = &proto.SessionUse{Bytes: st.SessionUse.Bytes} // Only administrators learn the user.
 	}
-	if who.ListsAll("/") {
+	if st.Rejections = hideRejections(st.Rejections, who); who.ListsAll("/") {
 		return
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
@@ -277,4 +277,29 @@ func HideStatus(st *proto.Status, who *rights.User) {
 	st.Quotas = slices.DeleteFunc(st.Quotas, func(q proto.QuotaStatus) bool {
 		return who.Below(q.Dir) != rights.Everywhere
 	})
+}
+
+// hideRejections keeps the globs in which a user may write something. If who.ListsAll("/"), it sums up the others.
+func hideRejections(list []proto.Rejection, who *rights.User) (shown []proto.Rejection) {
+	var others proto.Rejection
+	for _, r := range list {
+		if g, err := store.CompileGlob(r.Glob); err == nil && writesAny(who, g) {
+			shown = append(shown, r)
+		} else {
+			others.Mirrors += r.Mirrors
+		}
+	}
+	if others.Mirrors > 0 && who.ListsAll("/") {
+		return append(shown, others)
+	}
+	return shown
+}
+
+// writesAny reports whether a user may write a path that a mirror of g can have.
+func writesAny(who *rights.User, g store.Glob) bool {
+	if path, ok := g.Path(); ok {
+		may, _ := who.May(rights.Write, path)
+		return may || who.WritesBelow(path)
+	}
+	return who.AmongMatches(rights.Write, g, "/") != rights.Nowhere
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/ha/doozer/internal/dnsserver"
@@ -14,6 +15,36 @@ import (
 type dnsOptions struct {
 	dnsserver.Config
 	open bool // serve DNS even if reads need a secret or a certificate
+}
+
+// domainList is a flag with comma-separated domains. Its values add up, and replace the default.
+// dnsserver.Config.Check validates them.
+type domainList struct {
+	domains *[]string
+	isGiven bool
+}
+
+func newDomainList(domains *[]string, byDefault ...string) *domainList {
+	*domains = byDefault
+	return &domainList{domains: domains}
+}
+
+func (l *domainList) String() string {
+	if l.domains == nil { // package flag prints a zero value
+		return ""
+	}
+	return strings.Join(*l.domains, ",")
+}
+
+// Set adds domains.
+func (l *domainList) Set(text string) error {
+	if !l.isGiven {
+		*l.domains, l.isGiven = nil, true
+	}
+	for domain := range strings.SplitSeq(text, ",") {
+		*l.domains = append(*l.domains, strings.TrimSpace(domain))
+	}
+	return nil
 }
 
 var errDNSNeedsNoSecret = errors.New("-dns: reads at this node need a secret or a certificate, which DNS clients cannot present. " +

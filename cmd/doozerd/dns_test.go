@@ -1,7 +1,10 @@
 package main
 
 import (
+	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -41,4 +44,15 @@ func TestDNSNeedsOpenReads(t *testing.T) {
 		assert.Equal(t, nil, err, c)
 		s.Close()
 	}
+}
+
+// The lines of a settings file add up, and replace the default. The chart passes its settings as variables.
+func TestDNSDomains(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "doozerd.conf")
+	assert.Equal(t, nil, os.WriteFile(file, []byte("dns-zone = a, b.example\ndns-zone = c\ndns-consul = x.consul\n"), 0o600))
+	t.Setenv("DOOZERD_DNS_CONSUL", "dc1.consul,dc2.consul")
+	opt, err := parseSettings([]string{"-config", file}, io.Discard)
+	assert.Equal(t, nil, err)
+	assert.Equal(t, []string{"a", "b.example", "c"}, opt.dns.Zones)
+	assert.Equal(t, []string{"dc1.consul", "dc2.consul"}, opt.dns.Consul)
 }

@@ -128,7 +128,10 @@ func (opt *options) addClusterFlags(fs *flag.FlagSet) {
 		"additional comma-separated host `names` for HTTP, such as a load balancer's. IP addresses, the machine's "+
 			"name, and names in the node's addresses and certificate always work")
 	fs.StringVar(&opt.dns.Addr, "dns", "", "serve DNS for registered services at this `address`")
-	fs.StringVar(&opt.dns.Zone, "dns-zone", "doozer", "the `domain` of the services, as in web.doozer")
+	fs.Var(newDomainList(&opt.dns.Zones, "doozer"), "dns-zone", "the comma-separated `domains` of the services, as in web.doozer")
+	fs.Var(newDomainList(&opt.dns.Consul), "dns-consul",
+		"also serve Consul's names, such as primary.api.service.dc1.consul. The comma-separated `domains` each "+
+			"begin with a datacenter, as in dc1.consul")
 	fs.StringVar(&opt.dns.Dir, "dns-dir", services.DefaultDir, "the `directory` of the services")
 	fs.StringVar(&opt.dns.User, "dns-user", "", "show the services that this `user` may read (default: all)")
 	fs.BoolVar(&opt.dns.open, "dns-open", false, "serve DNS to everyone, although reads need a secret or certificate")

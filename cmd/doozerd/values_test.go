@@ -14,25 +14,26 @@ import (
 // TestWrongValuesShowTheRightForm has spellings that people try.
 func TestWrongValuesShowTheRightForm(t *testing.T) {
 	for flag, want := range map[string]string{
-		"-max-bytes=1,5GB":  "write 1.5GB",
-		"-max-bytes=10gigs": "as in 64MB",
-		"-histbytes=1.5":    "is a unit missing",
-		"-hist=0100":        "leave it out",
-		"-max-clients=many": "as in 1000",
-		"-timeout=1 minute": "as in 90",
-		"-fill=0,05":        "write 0.05",
-		"-pulse=0":          "above zero",
-		"-drain=-1":         "write 0 or more",
-		"-max-watches=-1":   "write 0 or more",
-		"-tlsclients=yes":   "true nor false",
-		"-loglevel=warning": "write debug, info, warn or error",
-		"-logformat=xml":    "text nor json",
-		"-a=10.0.0.1":       "host:port",
-		"-a=,":              "host:port",
-		"-l=10.0.0.1:http":  "a number up to 65535",
-		"-dns=10.0.0.1":     "host:port",
-		"-dns-zone=a b":     "services.example.com",
-		"-dns-dir=services": "bad path",
+		"-max-bytes=1,5GB":   "write 1.5GB",
+		"-max-bytes=10gigs":  "as in 64MB",
+		"-histbytes=1.5":     "is a unit missing",
+		"-hist=0100":         "leave it out",
+		"-max-clients=many":  "as in 1000",
+		"-timeout=1 minute":  "as in 90",
+		"-fill=0,05":         "write 0.05",
+		"-pulse=0":           "above zero",
+		"-drain=-1":          "write 0 or more",
+		"-max-watches=-1":    "write 0 or more",
+		"-tlsclients=yes":    "true nor false",
+		"-loglevel=warning":  "write debug, info, warn or error",
+		"-logformat=xml":     "text nor json",
+		"-a=10.0.0.1":        "host:port",
+		"-a=,":               "host:port",
+		"-l=10.0.0.1:http":   "a number up to 65535",
+		"-dns=10.0.0.1":      "host:port",
+		"-dns-zone=a b":      "services.example.com",
+		"-dns-consul=consul": "dc1.consul",
+		"-dns-dir=services":  "bad path",
 	} {
 		if _, err := parseSettings([]string{flag}, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", flag, err, want)
@@ -105,6 +106,7 @@ func TestMessagesHaveNoSecret(t *testing.T) {
 			{"-c", addr},
 			{"-dns", addr},
 			{"-dns-zone", addr},
+			{"-dns-consul", addr},
 			{"-dns-dir", addr},
 		} {
 			var says strings.Builder

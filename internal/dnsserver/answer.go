@@ -42,7 +42,7 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 	}
 
 	opt := q.IsEdns0()
-	rcode, n := z.findNode(q, opt, self)
+	rcode, d, n := z.findNode(q, opt, self)
 	if err != nil {
 		rcode, n, q.Question = dns.RcodeFormatError, nil, nil // the question may be incomplete
 	}
@@ -54,7 +54,7 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 		}
 	}
 	if r.wire == nil {
-		r.wire = z.packOther(buf, q, r, self)
+		r.wire = z.packOther(buf, q, r, d, self)
 	}
 	if opt != nil && r.wire != nil {
 		r.wire = appendOPT(r.wire, rcode, opt.Do())
@@ -62,37 +62,49 @@ func (z *zone) answerQuery(buf, query []byte, limit, turn int, self func() netip
 	return r
 }
 
-// findNode returns the zone's node for the name in a query, or else an error code. Other zones are
-// refused, because this server does not forward queries.
-func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode int, n *node) {
+// findNode returns the zone's node for the name in a query, or else an error code. Other domains are
+// refused, because this server does not forward queries. d is the first domain that has the name, or
+// else the innermost one that contains it.
+func (z *zone) findNode(q *dns.Msg, opt *dns.OPT, self func() netip.Addr) (rcode int, d domain, n *node) {
 	switch {
 	case q.Opcode != dns.OpcodeQuery:
-		return dns.RcodeNotImplemented, nil
+		return dns.RcodeNotImplemented, d, nil
 	case len(q.Question) != 1:
-		return dns.RcodeFormatError, nil
+		return dns.RcodeFormatError, d, nil
 	case opt != nil && opt.Version() != 0:
-		return dns.RcodeBadVers, nil
+		return dns.RcodeBadVers, d, nil
 	case z == nil:
-		return dns.RcodeServerFailure, nil
+		return dns.RcodeServerFailure, d, nil
 	}
 
 	question := q.Question[0]
-	if question.Qclass != dns.ClassINET || !dns.IsSubDomain(z.origin, question.Name) ||
-		question.Qtype == dns.TypeAXFR || question.Qtype == dns.TypeIXFR {
-		return dns.RcodeRefused, nil
+	if question.Qclass != dns.ClassINET || question.Qtype == dns.TypeAXFR || question.Qtype == dns.TypeIXFR {
+		return dns.RcodeRefused, d, nil
 	}
 
 	name := strings.ToLower(question.Name)
-	if n = z.find(name); n == nil && name == z.serverName() {
-		n = z.findServer(self())
+	for _, next := range z.domains {
+		if !dns.IsSubDomain(next.origin, name) {
+			continue
+		}
+		if n = z.findIn(next, name); n == nil && name == next.serverName() {
+			n = z.findServer(next, self())
+		}
+		if n != nil {
+			return dns.RcodeSuccess, next, n
+		}
+		if len(next.origin) > len(d.origin) {
+			d = next
+		}
 	}
-	if n == nil && z.isIncomplete {
-		return dns.RcodeServerFailure, nil // as in an outage, so resolvers keep their last answer
+
+	switch {
+	case d.origin == "":
+		return dns.RcodeRefused, d, nil
+	case z.isIncomplete:
+		return dns.RcodeServerFailure, d, nil // as in an outage, so resolvers keep their last answer
 	}
-	if n == nil {
-		return dns.RcodeNameError, nil
-	}
-	return dns.RcodeSuccess, n
+	return dns.RcodeNameError, d, nil
 }
 
 // acceptedSize returns how many bytes an answer may have.
@@ -106,17 +118,17 @@ func acceptedSize(opt *dns.OPT, limit int) int {
 	return min(limit, max(minUDP, int(opt.UDPSize())))
 }
 
-// packOther encodes an answer that lists no service instances. It has the zone's SOA or NS record if the
+// packOther encodes an answer that lists no service instances. It has the SOA or NS record of d if the
 // client asks for those. A negative answer for a name in the zone carries the SOA record, which says how
 // long the answer may be cached.
-func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr) []byte {
+func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, d domain, self func() netip.Addr) []byte {
 	m := new(dns.Msg)
 	m.SetRcode(q, r.rcode&0xF) // the upper bits of the code go into the OPT record
 	m.Truncated, m.Compress = r.truncated, true
 	m.Authoritative = r.rcode == dns.RcodeSuccess || r.rcode == dns.RcodeNameError
 	if m.Authoritative && !r.truncated {
-		if m.Answer, m.Extra = z.ownRecords(q.Question[0], self); len(m.Answer) == 0 {
-			m.Ns = []dns.RR{z.soa()}
+		if m.Answer, m.Extra = z.ownRecords(q.Question[0], d, self); len(m.Answer) == 0 {
+			m.Ns = []dns.RR{z.soa(d)}
 		}
 	}
 
@@ -127,24 +139,24 @@ func (z *zone) packOther(buf []byte, q *dns.Msg, r reply, self func() netip.Addr
 	return wire
 }
 
-// ownRecords returns the zone's SOA and NS records, as far as the question asks for them. extra has the
+// ownRecords returns a domain's SOA and NS records, as far as the question asks for them. extra has the
 // addresses of the name server.
-func (z *zone) ownRecords(question dns.Question, self func() netip.Addr) (answer, extra []dns.RR) {
-	if len(question.Name) != len(z.origin) {
+func (z *zone) ownRecords(question dns.Question, d domain, self func() netip.Addr) (answer, extra []dns.RR) {
+	if len(question.Name) != len(d.origin) {
 		return nil, nil
 	}
 	any := question.Qtype == dns.TypeANY
 	if any || question.Qtype == dns.TypeSOA {
-		answer = append(answer, z.soa())
+		answer = append(answer, z.soa(d))
 	}
 	if any || question.Qtype == dns.TypeNS {
-		answer = append(answer, &dns.NS{Hdr: header(z.origin, dns.TypeNS), Ns: z.serverName()})
+		answer = append(answer, &dns.NS{Hdr: header(d.origin, dns.TypeNS), Ns: d.serverName()})
 	}
 	if len(answer) == 0 {
 		return nil, nil
 	}
 
-	server := z.findServer(self())
+	server := z.findServer(d, self())
 	for _, qtype := range []uint16{dns.TypeA, dns.TypeAAAA} {
 		addrs, _ := server.records(qtype)
 		extra = append(extra, addrs[:min(len(addrs), maxServers)]...)

@@ -14,6 +14,9 @@ import (
 	"github.com/ha/doozer/internal/meta/services"
 )
 
+// onlyDoozer has the domains of a server with the default settings.
+var onlyDoozer = []domain{{origin: "doozer."}}
+
 // zoneOf returns the zone doozer with instances, whose files are given as "<service>/<id> <value>".
 func zoneOf(instances ...string) *zone {
 	var all []services.File
@@ -23,7 +26,7 @@ func zoneOf(instances ...string) *zone {
 		in, err := services.ParseInstance([]byte(value))
 		all = append(all, services.File{Service: service, ID: id, Rev: int64(i + 1), Instance: in, Err: err})
 	}
-	return newZone("doozer.", 7, slices.Values(all))
+	return newZone(onlyDoozer, 7, slices.Values(all))
 }
 
 // ownAddr returns the server's address in these tests.

@@ -84,7 +84,7 @@ func (s *Server) followZone(ctx context.Context, st *store.Store, disks *durable
 
 	began := time.Now()
 	shown := s.visible(ctx, first, st.View())
-	z := newZone(s.origin, shown.Applied(), services.Files(shown, s.dir))
+	z := newZone(s.domains, shown.Applied(), services.Files(shown, s.dir))
 	if shown.GaveUp() {
 		return
 	}
@@ -181,7 +181,7 @@ func (s *Server) update(ctx context.Context, z *zone, v store.View, changed map[
 		for _, dir := range slices.Compact(dirs) {
 			files = slices.AppendSeq(files, services.FilesOf(shown, s.dir, dir))
 		}
-		now := newService(s.origin, name, files)
+		now := newService(z.origin, name, files)
 		if shown.GaveUp() {
 			return
 		}

@@ -41,12 +41,12 @@ func describe(z *zone) map[string]string {
 // TestZoneAfterChanges changes random services, some of which differ by case alone. The zone is as
 // if it had been built at once.
 func TestZoneAfterChanges(t *testing.T) {
-	s := &Server{origin: "doozer.", dir: "/services", log: slog.New(slog.DiscardHandler)}
+	s := &Server{domains: onlyDoozer, dir: "/services", log: slog.New(slog.DiscardHandler)}
 	var err error
 	s.files, err = services.Glob(s.dir)
 	assert.Equal(t, nil, err)
 	tr, r := newTree(t), rand.New(rand.NewPCG(1, 2))
-	z := newZone(s.origin, 0, services.Files(s.visible(t.Context(), tr.View(), tr.View()), s.dir))
+	z := newZone(s.domains, 0, services.Files(s.visible(t.Context(), tr.View(), tr.View()), s.dir))
 	changes, err := tr.Watch(s.files, 0)
 	assert.Equal(t, nil, err)
 	defer changes.Close()
@@ -65,7 +65,7 @@ func TestZoneAfterChanges(t *testing.T) {
 		assert.Equal(t, nil, err)
 		s.update(t.Context(), z, tr.View(), changed, func(string, ...any) {})
 		v := tr.View()
-		want := newZone(s.origin, int64(z.serial), services.Files(s.visible(t.Context(), v, v), s.dir))
+		want := newZone(s.domains, int64(z.serial), services.Files(s.visible(t.Context(), v, v), s.dir))
 		assert.T(t, maps.Equal(describe(want), describe(z)), describe(want), describe(z))
 	}
 }
@@ -73,7 +73,7 @@ func TestZoneAfterChanges(t *testing.T) {
 func TestUnknownUserIsLogged(t *testing.T) {
 	var log strings.Builder
 	s := &Server{
-		origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"), user: "dns",
+		domains: onlyDoozer, dir: "/services", files: store.MustCompileGlob("/services/*/*"), user: "dns",
 		log: slog.New(slog.NewTextHandler(&log, nil)),
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -86,7 +86,7 @@ func TestUnknownUserIsLogged(t *testing.T) {
 func TestAnswersWhileRelisting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{
-			origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*"),
+			domains: onlyDoozer, dir: "/services", files: store.MustCompileGlob("/services/*/*"),
 			log: slog.New(slog.DiscardHandler),
 		}
 		tr := newTree(t)
@@ -99,7 +99,7 @@ func TestAnswersWhileRelisting(t *testing.T) {
 		go s.Follow(t.Context(), tr.Store, nil, func(string, ...any) {})
 		codesOf := func(names ...string) (codes []string) {
 			for _, name := range names {
-				rcode, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name+".doozer.", dns.TypeA), nil, nil)
+				rcode, _, _ := s.zone.Load().findNode(new(dns.Msg).SetQuestion(name+".doozer.", dns.TypeA), nil, nil)
 				codes = append(codes, dns.RcodeToString[rcode])
 			}
 			return codes
@@ -168,7 +168,7 @@ type following struct {
 
 func startFollowing(b *testing.B) *following {
 	b.Helper()
-	s, err := Listen(Config{Addr: "127.0.0.1:0", Zone: "doozer", Dir: "/services", Log: slog.New(slog.DiscardHandler)})
+	s, err := Listen(Config{Addr: "127.0.0.1:0", Zones: []string{"doozer"}, Dir: "/services", Log: slog.New(slog.DiscardHandler)})
 	noError(b, err)
 	st, err := store.New(store.Config{})
 	noError(b, err)

@@ -2,9 +2,10 @@
 // come from memory, so the cluster needs no quorum for them. doc/services.md is the manual. The type
 // node is one name in the DNS zone, not a doozerd process.
 //
-// Reading order: zone.go has the names and their records, answer.go and packed.go the answers, all
-// without input or output. follow.go keeps the zone up to date with a store. In server.go and tcp.go are
-// the sockets, and in limit.go and conn_limit.go the limits of UDP and TCP.
+// Reading order: zone.go has the names and their records, domain.go the names in further domains and in
+// Consul's forms, answer.go and packed.go the answers, all without input or output. follow.go keeps the
+// zone up to date with a store. In server.go and tcp.go are the sockets, and in limit.go and conn_limit.go
+// the limits of UDP and TCP.
 package dnsserver
 
 import (
@@ -33,34 +34,24 @@ import (
 // Config configures a Server.
 type Config struct {
 	Addr string // where it listens, by UDP and TCP
-	Zone string // the domain that it answers for, as in "doozer"
 	Dir  string // the directory of the services, as in "/services"
 	User string // DNS shows only what this Doozer user may read; "" shows all
 	Log  *slog.Logger
 
+	Zones  []string // the domains with Doozer's names, as in "doozer"; at least one
+	Consul []string // the domains with Consul's names, each after a datacenter, as in "dc1.consul"
+
 	// UntilUsers, without User, hides all services once reads need a login: see rights.ClosesReads.
 	UntilUsers bool
 }
-
-// maxZone is the maximum length of the zone's domain. It leaves room for the longest names of services
-// and instances.
-const maxZone = 100
 
 // Check returns an error for a field that is wrong. It names the field by its flag of doozerd.
 func (cfg Config) Check() error {
 	if _, err := hostport.HostOf(cfg.Addr); err != nil {
 		return fmt.Errorf("-dns: %w", err)
 	}
-	labels := dns.SplitDomainName(cfg.Zone)
-	for _, label := range labels {
-		if !services.IsLabel(label) {
-			labels = nil
-		}
-	}
-
-	if len(labels) == 0 || len(cfg.Zone) > maxZone {
-		return fmt.Errorf("-dns-zone: %.100q is not a valid domain: use labels of 1 to 63 letters, digits and inner hyphens, and at most %d characters in all, as in services.example.com",
-			cfg.Zone, maxZone)
+	if _, err := parseDomains(cfg.Zones, cfg.Consul); err != nil {
+		return err
 	}
 	if _, err := services.Glob(cfg.Dir); err != nil {
 		return fmt.Errorf("-dns-dir: %w", err)
@@ -76,7 +67,7 @@ func (cfg Config) Check() error {
 // Server answers DNS queries. Until Follow is called, it answers SERVFAIL, so that clients ask another
 // server.
 type Server struct {
-	origin  string
+	domains []domain
 	files   store.Glob
 	dir     string
 	user    string // DNS shows only what this Doozer user may read; "" shows all
@@ -100,9 +91,13 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	domains, err := parseDomains(cfg.Zones, cfg.Consul)
+	if err != nil {
+		return nil, err
+	}
 
 	s := &Server{
-		origin:  dns.CanonicalName(cfg.Zone),
+		domains: domains,
 		files:   glob,
 		dir:     cfg.Dir,
 		user:    cfg.User,

@@ -67,11 +67,11 @@ func startServer(t *testing.T, addr string) (s *Server, stop func()) {
 func startServerFor(t *testing.T, addr, user string) (s *Server, stop func()) {
 	t.Helper()
 	s, err := Listen(Config{
-		Addr: addr,
-		Zone: "Doozer",
-		Dir:  "/services",
-		User: user,
-		Log:  slog.New(slog.DiscardHandler),
+		Addr:  addr,
+		Zones: []string{"Doozer"},
+		Dir:   "/services",
+		User:  user,
+		Log:   slog.New(slog.DiscardHandler),
 	})
 
 	assert.Equal(t, nil, err)
@@ -242,19 +242,19 @@ func TestConfigErrors(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{Config{Addr: "10.0.0.1", Zone: "doozer", Dir: "/services"}, "-dns: "},
-		{Config{Addr: ":53", Zone: "", Dir: "/services"}, "-dns-zone: "},
-		{Config{Addr: ":53", Zone: ".", Dir: "/services"}, "-dns-zone: "},
-		{Config{Addr: ":53", Zone: "a..b", Dir: "/services"}, "-dns-zone: "},
-		{Config{Addr: ":53", Zone: "a b", Dir: "/services"}, "-dns-zone: "},
-		{Config{Addr: ":53", Zone: strings.Repeat("a.", 51), Dir: "/services"}, "-dns-zone: "},
-		{Config{Addr: ":53", Zone: "doozer", Dir: "services"}, "-dns-dir: "},
-		{Config{Addr: ":53", Zone: "doozer", Dir: "/"}, "-dns-dir: "},
+		{Config{Addr: "10.0.0.1", Zones: []string{"doozer"}, Dir: "/services"}, "-dns: "},
+		{Config{Addr: ":53", Zones: []string{""}, Dir: "/services"}, "-dns-zone: "},
+		{Config{Addr: ":53", Zones: []string{"."}, Dir: "/services"}, "-dns-zone: "},
+		{Config{Addr: ":53", Zones: []string{"a..b"}, Dir: "/services"}, "-dns-zone: "},
+		{Config{Addr: ":53", Zones: []string{"a b"}, Dir: "/services"}, "-dns-zone: "},
+		{Config{Addr: ":53", Zones: []string{strings.Repeat("a.", 51)}, Dir: "/services"}, "-dns-zone: "},
+		{Config{Addr: ":53", Zones: []string{"doozer"}, Dir: "services"}, "-dns-dir: "},
+		{Config{Addr: ":53", Zones: []string{"doozer"}, Dir: "/"}, "-dns-dir: "},
 	} {
 		err := c.cfg.Check()
 		assert.T(t, err != nil && strings.HasPrefix(err.Error(), c.want), c, err)
 	}
-	assert.Equal(t, nil, Config{Addr: ":53", Zone: "Services.Example.com.", Dir: "/a/b"}.Check())
+	assert.Equal(t, nil, Config{Addr: ":53", Zones: []string{"Services.Example.com."}, Dir: "/a/b"}.Check())
 }
 
 // Metrics count each answer once, and describe the zone.
@@ -393,7 +393,7 @@ func TestFollowShowsDurableChanges(t *testing.T) {
 		save()
 		tr.set(t, "/services/b/x", "10.0.0.2:80")
 
-		s := &Server{origin: "doozer.", dir: "/services", files: store.MustCompileGlob("/services/*/*")}
+		s := &Server{domains: onlyDoozer, dir: "/services", files: store.MustCompileGlob("/services/*/*")}
 		go s.Follow(t.Context(), tr.Store, disks, func(string, ...any) {})
 		expectServices := func(want int) {
 			t.Helper()

@@ -32,7 +32,8 @@ var errServiceName = errors.New("the service's name is not a valid DNS label")
 // zone has the names of all services. A change replaces the names of one service, so its cost does
 // not grow with the others.
 type zone struct {
-	origin string // the zone's domain, in lower case, with a final dot
+	domains []domain // in the order in which they are searched for a name
+	origin  string   // that of domains[0], whose names the services store
 	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
 	isIncomplete bool
 	first        int64           // the revision with which the incomplete cluster began
@@ -49,12 +50,15 @@ type zone struct {
 // sums says how many service instances have DNS records, and how many have none.
 type sums struct{ instances, ignored int }
 
-// service holds the DNS names of one service. It is immutable once it is built.
+// service holds the DNS names of one service. Only its aliases change once it is built.
 type service struct {
 	name      string           // in lower case
 	dirs      []string         // dirs has the names of the service's directories in the tree. They differ only by case.
 	origin    string           // the zone's domain
+	domain    string           // the service's own domain, as in "web.doozer."
 	nodes     map[string]*node // keyed by the full name, in lower case with a final dot
+	tagged    map[string]*node // the instances with each tag in lower case, for Consul's names
+	aliases   sync.Map         // maps an aliasKey to its *node
 	tags      map[string]bool
 	instances int
 	ignored   map[version]error // the files that have no records, with the reasons
@@ -69,6 +73,8 @@ type version struct {
 // node is a name in the zone. A node without entries exists only because it has subdomains.
 type node struct {
 	name    string
+	service *service   // the service that stores the node; nil for an alias, and for names outside the services
+	targets string     // the domain of the SRV targets for IP addresses, as in "web.doozer."
 	addr    netip.Addr // set if the name encodes an IP address: see targetOf
 	entries []entry
 	packed  packedAnswers
@@ -77,19 +83,25 @@ type node struct {
 // entry is an instance of a service.
 type entry struct {
 	services.Instance
-	target string // the host name for the SRV record, if the instance has a port
+	label string // the first label of the SRV target, if the instance has an IP address and a port
 }
 
 // newZone returns the zone of the services with these files.
-func newZone(origin string, rev int64, files iter.Seq[services.File]) *zone {
-	z := &zone{origin: origin, serial: uint32(rev), services: make(map[string]*service), tags: make(map[string]int)}
+func newZone(domains []domain, rev int64, files iter.Seq[services.File]) *zone {
+	z := &zone{
+		domains:  domains,
+		origin:   domains[0].origin,
+		serial:   uint32(rev),
+		services: make(map[string]*service),
+		tags:     make(map[string]int),
+	}
 	all := make(map[string][]services.File)
 	for f := range files {
 		name := strings.ToLower(f.Service)
 		all[name] = append(all[name], f)
 	}
 	for name, files := range all {
-		z.replaceService(rev, newService(origin, name, files))
+		z.replaceService(rev, newService(z.origin, name, files))
 	}
 	return z
 }
@@ -138,8 +150,8 @@ func (z *zone) service(name string) *service {
 	return z.services[name]
 }
 
-// find returns the node of a name in lower case, or nil. A service's DNS names are subdomains of the
-// service, as in a.web.doozer, or of a tag, as in _web._tcp.doozer.
+// find returns the node of a name of z.origin in lower case, or nil. A service's DNS names are subdomains
+// of the service, as in a.web.doozer, or of a tag, as in _web._tcp.doozer.
 func (z *zone) find(name string) *node {
 	if name == z.origin {
 		return &node{name: name}
@@ -188,13 +200,13 @@ func cutLast(name string) (before, last string) {
 	return name[:max(i, 0)], name[i+1:]
 }
 
-// soa returns the record that begins the zone.
-func (z *zone) soa() dns.RR {
+// soa returns the record that begins a domain.
+func (z *zone) soa(d domain) dns.RR {
 	z.mu.RLock()
 	defer z.mu.RUnlock()
 	return &dns.SOA{
-		Hdr:     header(z.origin, dns.TypeSOA),
-		Ns:      z.serverName(),
+		Hdr:     header(d.origin, dns.TypeSOA),
+		Ns:      d.serverName(),
 		Mbox:    ".",
 		Serial:  z.serial,
 		Refresh: ttl,
@@ -206,15 +218,15 @@ func (z *zone) soa() dns.RR {
 
 // serverName returns the DNS name of this name server. A service called "ns" overrides the records of
 // that name.
-func (z *zone) serverName() string { return "ns." + z.origin }
+func (d domain) serverName() string { return "ns." + d.origin }
 
 // findServer returns the zone's node for the DNS name of this name server. Unless a service has that
 // name, it resolves to addr, the address at which the client reaches this server.
-func (z *zone) findServer(addr netip.Addr) *node {
-	if n := z.find(z.serverName()); n != nil {
+func (z *zone) findServer(d domain, addr netip.Addr) *node {
+	if n := z.findIn(d, d.serverName()); n != nil {
 		return n
 	}
-	n := &node{name: z.serverName()}
+	n := &node{name: d.serverName()}
 	if addr.IsValid() {
 		n.add(entry{Instance: services.Instance{Addr: addr}})
 	}
@@ -226,7 +238,9 @@ func newService(origin, name string, files []services.File) *service {
 	s := &service{
 		name:    name,
 		origin:  origin,
+		domain:  name + "." + origin,
 		nodes:   make(map[string]*node),
+		tagged:  make(map[string]*node),
 		tags:    make(map[string]bool),
 		ignored: make(map[version]error),
 	}
@@ -249,7 +263,7 @@ func newService(origin, name string, files []services.File) *service {
 func (s *service) node(name string) *node {
 	n := s.nodes[name]
 	if n == nil {
-		n = &node{name: name}
+		n = &node{name: name, service: s, targets: s.domain}
 		s.nodes[name] = n
 	}
 	return n
@@ -258,14 +272,16 @@ func (s *service) node(name string) *node {
 // addInstance adds an instance to all DNS names that resolve to it: the name of its service, that name
 // with each tag, the name of its id, and the name that encodes its address.
 func (s *service) addInstance(id string, in services.Instance) {
-	name := s.name + "." + s.origin
-	e := entry{in, in.Name + "."}
+	e := entry{Instance: in}
 	if in.Addr.IsValid() && in.Port != 0 {
-		e.target = targetOf(netip.AddrPortFrom(in.Addr, in.Port), name)
+		e.label = targetOf(netip.AddrPortFrom(in.Addr, in.Port))
 		s.addAddress(e)
 	}
 
-	s.node(name).add(e)
+	s.node(s.domain).add(e)
+	for _, tag := range in.Tags {
+		s.addTagged(tag, e)
+	}
 	for _, tag := range append([]string{"tcp", "udp"}, in.Tags...) {
 		if services.IsLabel(tag) {
 			tag = strings.ToLower(tag)
@@ -275,7 +291,7 @@ func (s *service) addInstance(id string, in services.Instance) {
 	}
 
 	if services.IsLabel(id) {
-		if n := s.node(id + "." + name); !n.addr.IsValid() {
+		if n := s.node(id + "." + s.domain); !n.addr.IsValid() {
 			n.add(e)
 		}
 	}
@@ -284,18 +300,19 @@ func (s *service) addInstance(id string, in services.Instance) {
 // addAddress adds an instance to the DNS name that encodes its address (see targetOf). If an instance's
 // id yields the same name, the address wins, because SRV records refer to that name.
 func (s *service) addAddress(e entry) {
-	if n := s.node(e.target); n.addr != e.Addr {
-		s.nodes[e.target] = &node{name: e.target, addr: e.Addr}
+	n := s.node(e.label + "." + s.domain)
+	if n.addr != e.Addr {
+		n.addr, n.entries = e.Addr, nil
 	}
-	s.node(e.target).add(e)
+	n.add(e)
 }
 
-// targetOf returns the SRV target for an address and port of a service, such as 10-0-0-1-80.web.doozer.
+// targetOf returns the first label of the SRV target for an address and port, as in 10-0-0-1-80.web.doozer.
 // Instance ids cannot be targets: some are not valid DNS labels, and others differ only by case. Without
 // the port, HAProxy would use only one instance of each machine.
-func targetOf(addr netip.AddrPort, service string) string {
+func targetOf(addr netip.AddrPort) string {
 	host := strings.NewReplacer(".", "-", ":", "-").Replace(addr.Addr().StringExpanded())
-	return host + "-" + strconv.Itoa(int(addr.Port())) + "." + service
+	return host + "-" + strconv.Itoa(int(addr.Port()))
 }
 
 func (n *node) add(e entry) {
@@ -316,7 +333,11 @@ func (n *node) records(qtype uint16) (answer, extra []dns.RR) {
 	}
 
 	for _, e := range n.entries {
-		addr := addressRecord(e.target, e.Addr)
+		target := e.Name + "."
+		if e.label != "" {
+			target = e.label + "." + n.targets
+		}
+		addr := addressRecord(target, e.Addr)
 		switch {
 		case qtype == dns.TypeSRV && e.Port != 0:
 			answer = append(answer, &dns.SRV{
@@ -324,7 +345,7 @@ func (n *node) records(qtype uint16) (answer, extra []dns.RR) {
 				Priority: e.Priority,
 				Weight:   e.Weight,
 				Port:     e.Port,
-				Target:   e.target,
+				Target:   target,
 			})
 			if addr != nil {
 				extra = append(extra, addr)

@@ -95,7 +95,8 @@ func NodeTopics() []Topic {
 		}},
 		{"DNS", []Row{
 			{Name: "dns", Traits: Listens | EmptyIsUnset},
-			{Name: "dns-zone", Traits: EmptyIsUnset},
+			{Name: "dns-zone", Traits: EmptyIsUnset | IsList},
+			{Name: "dns-consul", Traits: EmptyIsUnset | IsList},
 			{Name: "dns-dir", Traits: EmptyIsUnset},
 			{Name: "dns-user", Traits: Protects},
 			{Name: "dns-open"},

@@ -126,6 +126,9 @@ export class Exchange implements Wait {
 /** An event with its fields. A comment can come with an id alone. */
 export type Event = Map<string, string>;
 
+/** Returns whether an event asks a mirror for a report. It is neither a change nor a beat, and has no position. */
+export const isAsk = (event: Event): boolean => event.get("event") === "ask";
+
 /** Returns the error in an event if that ends a watch as too late at all nodes. */
 export function finalErrorIn(event: Event | undefined): Error | undefined {
   if (event?.get("event") !== "end") return undefined;
@@ -143,6 +146,10 @@ export class Stream {
   readonly beat: number;
   /** The id after which a single watch begins. It is empty for a shared stream, or if a proxy has removed its header. */
   readonly position: string;
+  /** Names the stream in the reports of its mirrors. It is empty if the node takes no reports. */
+  readonly token: string;
+  /** Is called by `close`. */
+  onClose: (() => void) | undefined;
   /** It waits for the rest of an event. Reopening then could starve a long value. */
   isMidway = false;
   /** The client has ended it, to open another one at once. */
@@ -160,6 +167,7 @@ export class Stream {
     this.#answer = answer;
     this.beat = Number(answer.headers.get(beatHeader)) || longestBeat;
     this.position = answer.headers.get("Doozer-Position") ?? "";
+    this.token = answer.headers.get("Doozer-Stream") ?? "";
   }
 
   /** Waits for the first event. Later ones may come after so many milliseconds. */
@@ -204,6 +212,7 @@ export class Stream {
 
   close(): void {
     this.exchange.close();
+    this.onClose?.();
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Budget, Queue } from "./budget.js";
 import type { Unavailable } from "./errors.js";
 import type { Event } from "./exchange.js";
+import type { Reporter } from "./reports.js";
 import type { Progress } from "./resumer.js";
 import { type Spec, type Subscription, sizeOf, type Told } from "./sharing.js";
 
@@ -39,6 +40,16 @@ export class Inbox implements Subscription, Queue {
     private readonly onCarried: () => void,
   ) {
     this.taken = spec.after;
+  }
+
+  /** See `Subscription`. */
+  get reporter(): Reporter | undefined {
+    return this.progress.reporter;
+  }
+
+  /** See `Subscription`. The watch of a registration is the library's own. */
+  get needsUnlisting(): boolean {
+    return !this.spec.isOneFile;
   }
 
   /** A signal that aborts when the inbox is discarded, and accepts no further changes. */

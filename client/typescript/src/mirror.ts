@@ -7,6 +7,7 @@ import { Denied, DoozerError, OldCopy, Rejected, TooLate, Unavailable } from "./
 import type { File } from "./files.js";
 import { checkPath } from "./nodes.js";
 import { checkRelisting } from "./relisting.js";
+import type { Reporter } from "./reports.js";
 import type { Requester, WholeClient } from "./requester.js";
 import type { Progress } from "./resumer.js";
 import { readCluster, SavedCopy } from "./saved_copy.js";
@@ -23,6 +24,8 @@ const leastWait = 250; // milliseconds that a mirror with a copy waits during a 
 const noteFailure = Symbol("noteFailure"); // a name could collide with that of a subclass
 const noteDifferences = Symbol("noteDifferences");
 const observer = Symbol("observer");
+const reporter = Symbol("reporter");
+const reportState = Symbol("reportState");
 
 /** The options of a mirror. */
 export interface MirrorOptions<T = unknown> extends CallOptions {
@@ -152,6 +155,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   private progress: Progress = {};
   private readonly selected: Selection;
   private readonly [observer]: Observer | undefined;
+  private readonly [reporter]: Reporter;
   private readonly checkInside: (path: string) => void;
   private readonly forget: () => void; // removes the mirror from what its client closes
 
@@ -166,6 +170,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     this.selected = { glob, instances: discovery !== undefined };
     this[observer] = discovery;
     this.checkInside = newPathCheck(glob);
+    this[reporter] = client.sharing.reporting.open(glob);
     this.forget = client.nodes.closers.add(() => {
       this.close();
       return copy?.close();
@@ -225,6 +230,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     if (this.rejection) console.warn(`doozer: the mirror of ${this.glob} starts with its saved copy: ${this.rejection.detail}`);
     else if (this.problem instanceof OldCopy) console.warn(`doozer: the mirror of ${this.glob} is not live: ${this.problem.message}`);
     this.first = this.view;
+    this[reportState]();
     void this.run(connecting);
     if (!this.isFromDisk) await this.save(false); // so a program that ends soon has its copy, too
   }
@@ -293,7 +299,8 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
     if (read && this.hasOtherRights && this.losesShownFile(read)) await this.copy?.delete(this.shown.cluster);
 
     const seen = (read ?? this.latest).rev;
-    const progress: Progress = { seen, keepsCopy: true, confirm: () => this.confirm() };
+    const progress: Progress = { seen, keepsCopy: true, reporter: this[reporter], confirm: () => this.confirm() };
+    if (read) this[reporter].noteReread();
     const end = new AbortController();
     const stop = () => end.abort();
     this.closed.signal.addEventListener("abort", stop, { signal: end.signal });
@@ -360,6 +367,12 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
       void this.save(true);
     }
     this.wake();
+    this[reportState]();
+  }
+
+  /** Passes the state to the reporter, if the program can read it, and it is from a node. */
+  private [reportState](): void {
+    if (this.first && !this.mustRead) this[reporter].noteState(this.latest.rev, this.shown.rev, this.rejection);
   }
 
   /** Tells the loops and the observer how a state differs from the shown one. `paths` may differ, by default all files. */
@@ -402,6 +415,7 @@ export class Mirror<T = unknown, C extends Requester = WholeClient> extends Clos
   private finish(why: Error): void {
     this.end ??= why;
     this.forget();
+    this[reporter].close();
     this.wake();
   }
 

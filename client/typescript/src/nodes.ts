@@ -18,6 +18,7 @@ import { checkUnchanged, checkWhole, hasHeader } from "./integrity.js";
 import { hostOf, Names } from "./names.js";
 import { Pool, type Lane } from "./pool.js";
 import { accepts, answersReady, askBeforehand, isReady, ping } from "./probe.js";
+import { processLabel } from "./process_label.js";
 import { type Call, Opening, Race } from "./race.js";
 import { Silence } from "./silence.js";
 import { sleep, within } from "./time.js";
@@ -258,15 +259,26 @@ export class Nodes {
   }
 
   /** Returns a stream of events from the first node that sends one. It breaks if nothing comes for `silence` milliseconds. */
-  open(r: Request, silence: number): Promise<Stream> {
+  async open(r: Request, silence: number): Promise<Stream> {
+    const program = await processLabel();
     const sent = this.forced;
-    return this.send({ ...r, headers: { ...r.headers, [beatHeader]: String(wantedBeat) }, stream: true }, async (answer, exchange, node) => {
+    const headers = { ...r.headers, [beatHeader]: String(wantedBeat), ...(program && { "Doozer-Program": program }) };
+    return this.send({ ...r, headers, stream: true }, async (answer, exchange, node) => {
       const told = answer.headers.get(forcedHeader);
       const stream = new Stream(exchange, answer, node, () => this.forced !== sent && this.forced !== told);
       if (typeOf(answer) !== "text/event-stream") throw new NoAnswer(`${typeOf(answer)} in place of a stream of events`);
       await stream.begin(silence);
       return stream;
     });
+  }
+
+  /**
+   * Posts JSON to one node, once, and returns the status, or 0 without an answer. The outcome does not count for the node or the cluster:
+   * the route needs no quorum, and a proxy may forbid it. The request takes no place in a lane, and no connection that is reserved for renewals.
+   */
+  postAside(node: number, { path, body, timeout, signal, afresh }: Omit<Request, "repeatable">): Promise<number> {
+    const init = { method: "POST", headers: { ...this.#headers, "Content-Type": "application/json" }, body, afresh };
+    return askBeforehand(new Exchange(signal, timeout, Infinity), this.urls[node]!, path, init, this.carrier).then(({ status }) => status, () => 0);
   }
 
   /** Throws the error that `open` would throw for a watch, but opens no stream, and so needs no connection of its own. */

@@ -1,4 +1,4 @@
-// The default label of a session, which tells operators which process owns it.
+// The name by which operators know this process: in the label of a session, and in the list of a path's watchers.
 import { importBuiltin } from "./disk.js";
 
 const longestName = 60; // the most characters of the program's name, and of the host name, in a label

@@ -5,8 +5,9 @@ import { isOldNodes } from "./api_level.js";
 import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Unavailable } from "./errors.js";
-import { type Event, finalErrorIn, type Stream } from "./exchange.js";
+import { type Event, finalErrorIn, isAsk, type Stream } from "./exchange.js";
 import type { Nodes, Query, Request } from "./nodes.js";
+import type { Reporter } from "./reports.js";
 import { type Arrival, reactionTo, seemsCutOff } from "./stream_rules.js";
 import { after, sleep, within } from "./time.js";
 import { beatMargin, quickBeat, quickMargin } from "./timeouts.js";
@@ -22,6 +23,8 @@ export interface Asker {
 export interface Progress {
   /** True if the program keeps a copy of the files, as a mirror does. */
   readonly keepsCopy?: boolean;
+  /** Is set if the watch feeds a mirror. */
+  readonly reporter?: Reporter;
   /** True if further changes of the same transaction follow the latest change. */
   hasMore?: boolean;
   /**
@@ -94,7 +97,7 @@ export class Resumer {
       }
       const isEnd = isSentAway || (event?.get("event") === "end" && !event.has("watch"));
       if (stream && event && !isEnd) {
-        if (event.has("data") || !event.has("watch")) await this.noteProgress(stream, event);
+        if (event.has("data") ? !isAsk(event) : !event.has("watch")) await this.noteProgress(stream, event);
         return event;
       }
       if (stream?.isStopped) this.drop();

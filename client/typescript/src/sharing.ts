@@ -15,6 +15,9 @@
 // - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
 //   and its own failover, until it has caught up. That one path handles slow readers, short histories, full or old nodes, and
 //   proxies.
+// - A node lists each watch of the stream among the watchers of its files, also one that has left. A mirror would seem to be behind, or
+//   to reject its files, so the stream reopens at its next event. A program's plain watch can wait for another reason to reopen, up to
+//   `lingerTime`. The library's own watches are not worth a handshake.
 // - If a proxy buffers or drops the route of shared streams, the client stops sharing for good, since each try would delay changes again.
 // - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
 //   its cause is often overload, to which further handshakes would add.
@@ -25,13 +28,14 @@ import { offAbort, onAbort } from "./abort.js";
 import { isOldNodes } from "./api_level.js";
 import { Budget } from "./budget.js";
 import { DoozerError, Unavailable } from "./errors.js";
-import type { Event, Stream } from "./exchange.js";
+import { type Event, isAsk, type Stream } from "./exchange.js";
 import type { InstanceFields } from "./instance_fields.js";
 import { watchesPath } from "./nodes.js";
+import { attachReporters, type Reporter, Reporting } from "./reports.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
 import { sleep } from "./time.js";
-import { batchTime, gatherTime, placeTime, unsharedTime } from "./timeouts.js";
+import { batchTime, gatherTime, lingerTime, placeTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
 const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.
@@ -73,6 +77,10 @@ export interface Told {
 export interface Subscription {
   /** The watch's parameters. The stream advances `spec.after` and `spec.seen` as events arrive. */
   readonly spec: Spec;
+  /** Is set if the watch feeds a mirror. */
+  readonly reporter?: Reporter | undefined;
+  /** True if the stream has to reopen after the watch has left, so that the node no longer lists it. */
+  readonly needsUnlisting?: boolean;
   /** Receives a change, and returns whether there is room for more. If not, the watch is removed from the stream. */
   takeChange(event: Event, told: Told): boolean;
   /**
@@ -103,6 +111,8 @@ export class Sharing {
   misses = 0;
   /** The memory limit for the unread changes of all watches. */
   readonly budget = new Budget();
+  /** The ids of the client's mirrors. */
+  readonly reporting = new Reporting();
 
   private refusedAt = -Infinity;
   private opening = 0; // the mirrors and registrations that are opening
@@ -210,6 +220,7 @@ class SharedStream implements Source {
   private readonly subscriptions = new Map<Subscription, () => void>(); // the watches, each with a function that removes its abort listener
   private listed: Subscription[] = []; // the watches in the request of the current stream; events refer to them by index
   private isStale = false; // True if the stream must reopen with a new list of watches.
+  private staleAt = Infinity; // when the stream becomes stale, because its node lists a watch that has ended
   private waste = 0; // the bytes of events that the current stream has received for watches that have left
   /**
    * True once the node has shown that it is in contact with the cluster. The first beat does not show that, since a node that is cut off
@@ -267,17 +278,18 @@ class SharedStream implements Source {
     else this.reopenIfDue();
   }
 
-  /**
-   * Removes a watch. The node keeps sending its events until the stream reopens for another reason, since a removal is not worth a
-   * handshake.
-   */
+  /** Removes a watch. Unless the node has ended it with the event `end`, the node keeps sending its events until the stream reopens. */
   private remove(subscription: Subscription, end?: Event): void {
+    if (subscription.needsUnlisting && !end && this.subscriptions.has(subscription)) {
+      this.staleAt = Math.min(this.staleAt, performance.now() + (subscription.reporter ? 0 : lingerTime));
+    }
     this.subscriptions.get(subscription)?.();
     if (this.subscriptions.delete(subscription)) subscription.takeEnd(end);
     if (this.subscriptions.size === 0) this.end.abort();
   }
 
   private reopenIfDue(): void {
+    this.isStale ||= this.staleAt < Infinity && this.staleAt <= performance.now();
     if (this.isStale && !this.mature?.isMidway && !this.client.nodes.crowd.holdsWatches) this.mature?.stop();
   }
 
@@ -320,13 +332,17 @@ class SharedStream implements Source {
   private async request(): Promise<Stream> {
     const [{ nodes, timeout }, { signal }] = [this.client, this];
     for (;;) {
-      [this.listed, this.isStale, this.waste] = [[...this.subscriptions.keys()], false, 0];
+      [this.listed, this.isStale, this.staleAt, this.waste] = [[...this.subscriptions.keys()], false, Infinity, 0];
       for (const subscription of this.listed) subscription.takeGap?.();
       const query = { api: this.listed.map(({ spec }) => queryOf(spec).api).find(Boolean) };
-      const content = { query, headers: { "Content-Type": "application/json" }, body: JSON.stringify({ watches: this.listed.map(({ spec }) => entryOf(spec)) }) };
+      const reporters = this.listed.map(({ reporter }) => reporter);
+      const headers = { "Content-Type": "application/json", ...this.sharing.reporting.headersFor(reporters) };
+      const content = { query, headers, body: JSON.stringify({ watches: this.listed.map(({ spec }) => entryOf(spec)) }) };
       const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
       try {
-        return await nodes.open({ ...request, ...content, followsRead: !this.sharing.hasWorked }, Infinity);
+        const stream = await nodes.open({ ...request, ...content, followsRead: !this.sharing.hasWorked }, Infinity);
+        attachReporters(nodes, stream, reporters);
+        return stream;
       } catch (why) {
         const refused = refusedBy(why, this.listed);
         if (refused.length === 0) throw why;
@@ -372,6 +388,8 @@ class SharedStream implements Source {
     spec.after = event.get("id") ?? spec.after;
     if (data === undefined) {
       subscription.takeState?.(this.progress.problem, this.isProven);
+    } else if (isAsk(event)) {
+      subscription.reporter?.noteAsk(event, spec.seen);
     } else if (event.get("event") === "end") {
       if ((JSON.parse(data) as { reason?: string }).reason === "NODE_FULL") this.sharing.noteRefusal();
       this.remove(subscription, event);

@@ -207,3 +207,15 @@ export const unsharedTime = 60_000;
 export const shortestPause = 2000;
 /** The most milliseconds before a registration's watch reopens a stream of its own. */
 export const longestPause = 10_000;
+/** After a program has closed a plain watch, the shared stream reopens without it within about this many milliseconds. */
+export const lingerTime = 10_000;
+/** Milliseconds for which a mirror's report waits for those of the stream's other mirrors, so that they share a request. */
+export const reportDelay = 2;
+/** A mirror that has not reached an ask says so after this many milliseconds. Most checks end sooner, and then one report is enough. */
+export const behindDelay = 100;
+/** The least milliseconds between two reports of a mirror for which no node has asked. */
+export const unaskedPause = 1000;
+/** The milliseconds for each step of a request with reports: the dial, the handshake and the answer. */
+export const reportTimeout = 5000;
+/** The first and the greatest limit of the random pause before reports are sent again, in milliseconds. */
+export const reportPause = { first: 50, most: 4000 } as const;

@@ -1,7 +1,8 @@
-import type { Event, Stream } from "./exchange.js";
+import { type Event, isAsk, type Stream } from "./exchange.js";
 import { Inbox } from "./inbox.js";
 import type { InstanceFields } from "./instance_fields.js";
 import type { Request } from "./nodes.js";
+import { attachReporters } from "./reports.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
@@ -113,13 +114,16 @@ export class Watch {
   }
 
   /** Opens a stream for this watch alone. `spent` is the part of the client's timeout that has already passed. */
-  private request(start: Start, signal: AbortSignal, spent = 0): Promise<Stream> {
-    return this.client.nodes.open(this.requestFor(start, signal, spent), Infinity);
+  private async request(start: Start, signal: AbortSignal, spent = 0): Promise<Stream> {
+    const stream = await this.client.nodes.open(this.requestFor(start, signal, spent), Infinity);
+    if (!signal.aborted) attachReporters(this.client.nodes, stream, [this.progress.reporter]);
+    return stream;
   }
 
   private requestFor({ rev, last, inBackground = false }: Start, signal: AbortSignal, spent = 0): Request {
     const { client, selection, progress } = this;
     const headers: Record<string, string> = { "Doozer-Seen": String(progress.seen ?? 0), "Doozer-Until": untilRightsChange };
+    Object.assign(headers, client.sharing.reporting.headersFor([progress.reporter]));
     if (last !== undefined) headers["Last-Event-ID"] = last;
     const query = { ...queryOf(selection), rev: last === undefined ? rev : undefined };
     const timeout = last === undefined ? Math.max(client.timeout - spent, client.timeout / 2) : Math.max(client.timeout, client.nodes.roundTime);
@@ -200,6 +204,10 @@ export class Watch {
 
     own.pending = undefined;
     const event = await pending;
+    if (event && isAsk(event)) {
+      this.progress.reporter?.noteAsk(event, this.progress.seen ?? 0);
+      return undefined;
+    }
     const data = event?.get("data");
     this.last = event?.get("id") ?? this.last;
     if (data !== undefined) return JSON.parse(data) as Told;

@@ -20,6 +20,7 @@ from ._errors import OUTAGES, Denied, DoozerError, Rejected, TooLate, Unavailabl
 from ._forks import stop_inherited_job
 from ._glob_guard import check_inside
 from ._relisting import RELISTING, is_relisting, lacks_instance
+from ._reports import Reporter
 from ._request import check_path, query_of_rules
 from ._runtime import Job
 from ._saved_copy import FilePath, Saved, Saver, read_cluster, resolve_path
@@ -178,6 +179,7 @@ class BaseMirror:
         self._catch_up_by = 0.0  # until when reads in a forked process wait for current files, by time.monotonic; 0: they do not
         self._first: View | None = None
         self._loops: set[_Loop] = set()
+        self._place = 0  # the result of Reporting.take_place, while the mirror is open
 
     def _reset(self) -> None:
         """Set the state that a process cannot inherit."""
@@ -188,10 +190,12 @@ class BaseMirror:
         self._has_other_rights = False  # than when the latest state was read
         self._backoff = Backoff.of_watches()
         self._job: Job | None = None
+        self._reporter = Reporter(self._client._sharing.reporting, self._place)
         self._saver = None if self._saved_as is None else Saver(self._saved_as, self._client, self._glob, self._snapshot)
 
     async def _begin(self) -> None:
         """Read all files, and start the job that follows them."""
+        self._place = self._client._sharing.reporting.take_place(self._glob)
         self._reset()
         try:
             with self._client._sharing.gathering():
@@ -203,6 +207,7 @@ class BaseMirror:
         except BaseException as why:
             if self._watch is not None:
                 self._watch._drop()
+            self._free_place()
             await self._client._sharing.settle()
             if isinstance(why, Denied) and self._saver is not None:
                 await self._saver.discard(why.cluster)
@@ -210,10 +215,20 @@ class BaseMirror:
 
         self._first = self._view
         try:
+            self._report_state()
             self._job = self._client._runtime.spawn(self._run(), "doozer-mirror")
         except BaseException:
             await self._client._runtime.finish(self._close())
             raise
+
+    def _free_place(self) -> None:
+        place, self._place = self._place, 0
+        self._client._sharing.reporting.free_place(self._glob, place)
+
+    def _report_state(self) -> None:
+        """Pass the state to the reporter, if the program can read it, and it is from a node."""
+        if self._first is not None and not self._is_late:
+            self._reporter.note_state(self._latest.rev, self._view.rev, self._rejected)
 
     def _begin_in_child(self) -> None:
         """Start the job in a forked process. The inherited files stay until there are newer ones."""
@@ -313,6 +328,7 @@ class BaseMirror:
         await self._check_relisting(view, timeout)
         if self._has_other_rights and any(path in self._latest and path not in view for path in shown):
             self._withdraw_copy()
+        self._reporter.note_reread()
         try:
             await self._open_watch(walk.rev, timeout)
         except OUTAGES as outage:
@@ -337,7 +353,7 @@ class BaseMirror:
 
     async def _open_watch(self, rev: int, timeout: float | None = None) -> BaseWatch:
         watch = self._watch = BaseWatch(self._client, self._glob, rev + 1, rev, self._backoff)
-        watch._rules = self._rules
+        watch._rules, watch._reporter = self._rules, self._reporter
         if self._end is None:  # otherwise close did not see the watch
             try:
                 await watch._begin_after(rev, timeout)
@@ -448,6 +464,7 @@ class BaseMirror:
                 self._show(view, changed, confirmed)
                 if self._saver is not None:
                     self._saver.note(has_changed=True)
+        self._report_state()
 
     def _show(self, view: View, paths: Iterable[str] | None, confirmed: float) -> None:
         """Replace the view. paths are the files that may differ, or None for all. The caller holds the lock."""
@@ -603,6 +620,7 @@ class BaseMirror:
     async def _close(self) -> None:
         """End the mirror. The caller protects this from cancellation."""
         self._closed = True
+        self._free_place()
         why = DoozerError(f"the mirror of {self._glob} is closed")
         if self._process != os.getpid():  # no job is here, and a thread of the parent may have had the lock
             self._end, self._changed = self._end or why, self._client._runtime.signal()

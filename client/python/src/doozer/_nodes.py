@@ -26,6 +26,7 @@ from ._failover import SLOW_FACTOR, Failover, Failure, StaleStamp
 from ._http import BadAnswer, Response, check_head, exchange, format_fields
 from ._lookup import Lookup
 from ._pool import Lane, Pool
+from ._process_label import process_label
 from ._race import Race
 from ._request import STAMP_PATH, Answer, Query, Request, error_in, name_user, old_node_error, target_of
 from ._runtime import Alarm, Connection, Flag, Overtaken, Runtime, Work, no_alarm, slices
@@ -387,9 +388,33 @@ class Nodes:
             return stream
 
         check_head("GET", headers)
-        headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT))}
+        headers = {**headers, "Doozer-Beat-Ms": str(round(1000 * QUICK_BEAT)), "Doozer-Program": process_label()}
         request = Request("GET" if body is None else "POST", path, query, headers, body, timeout, True, is_stream=True)
         return await self._send_in_rounds(request, begin, attempts, Failover(request, time.monotonic() + timeout))
+
+    async def post_aside(self, index: int, path: str, body: bytes, timeout: float, attempts: Attempts) -> int:
+        """Post JSON to one node, once, and return the status. Raise OSError or BadAnswer without an answer.
+
+        The outcome does not count for the node or the cluster: the route needs no quorum, and a proxy may forbid it. The request takes
+        no place in a lane, and no connection that is reserved for renewals.
+        """
+        request = Request("POST", path, {}, {"Content-Type": "application/json"}, body, timeout, True, secret=self._secret)
+        pool, is_free = self._pool_of(index), False
+        connection = attempts.connection = pool.take()[0] or await self._dial(index, timeout, timeout)
+        try:
+            if attempts.abandoned.is_set:
+                raise ConnectionAbortedError("the request was given up")
+            connection.silence, connection.end, connection.alarm = timeout, time.monotonic() + timeout, no_alarm
+            answer = await exchange(connection, "POST", path, _format_headers(self._nodes[index], request, self._latest_forced), body)
+            await answer.read(MAX_REFUSAL)
+            is_free = answer.status < 300 and answer.frees_connection()  # behind a load balancer, the next one may reach another node
+            return answer.status
+        finally:
+            attempts.connection = None
+            if is_free and not attempts.abandoned.is_set:
+                await pool.keep(connection)
+            else:
+                connection.close()
 
     async def ask(
         self,

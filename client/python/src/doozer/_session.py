@@ -7,8 +7,6 @@ import itertools
 import json
 import logging
 import os
-import socket
-import sys
 import time
 from functools import partial
 from math import inf
@@ -20,6 +18,7 @@ from ._election_check import check_election
 from ._errors import OUTAGES, Denied, DoozerError, Locked, Mismatch, NotFound, SessionLost, Unavailable
 from ._leftovers import note_holder
 from ._lock_guard import LockGuard
+from ._process_label import process_label
 from ._renewal import Renewer
 from ._renewal import now as _now
 from ._request import AS_HOLDER, AT_ONCE, Query, file_url
@@ -45,12 +44,6 @@ TAKEN = "another session has the lock"
 _TXN_HEADERS = {"Content-Type": "application/json", **AS_HOLDER}  # of a transaction that deletes a place of this session
 
 SessionState = Literal["alive", "in doubt", "ended"]
-
-
-def _process_label() -> str:
-    program = os.path.basename(sys.argv[0]) or "python"
-    label = f"{program[:60]}[{os.getpid()}]@{socket.gethostname()[:60]}"
-    return "".join(c if " " <= c <= "~" else "?" for c in label)
 
 
 def _widen_glob(glob: str, path: str) -> str:
@@ -136,7 +129,7 @@ class BaseSession:
             if self.name:
                 await self._delete(GRACE)
 
-        await self._runtime.guard(self._create({"lease": seconds, "label": label or _process_label()}, creation), undo)
+        await self._runtime.guard(self._create({"lease": seconds, "label": label or process_label()}, creation), undo)
         try:
             self._jobs.append(self._runtime.spawn(self._renewer.run(), "doozer-session"))
             self._jobs.append(self._runtime.spawn(self._tend_locks(), "doozer-places"))

@@ -19,12 +19,13 @@ from typing import Any
 from ._attempts import Backoff
 from ._errors import OLD_NODES, OUTAGES, DoozerError, Unavailable
 from ._nodes import Nodes
+from ._reports import Reporter, Reporting
 from ._request import NEW_RULES, UNTIL, WATCHES, Query
 from ._resumer import Resumer
 from ._runtime import Flag, Job, Runtime
 from ._stream import Event, Stream
 from ._survey import try_to_spawn
-from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, GATHER_TIME, PLACE_TIME, UNSHARED_TIME
+from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, GATHER_TIME, LINGER_TIME, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
@@ -44,6 +45,9 @@ def size_of(event: Event) -> int:
 
 class Subscription(ABC):
     """A watch in a shared stream. The stream's background job calls the abstract methods, so they must not block."""
+
+    reporter: Reporter | None = None  # set if the watch feeds a mirror
+    needs_unlisting = False  # true if the stream has to reopen after the watch has left, so that the node no longer lists it
 
     def __init__(self, glob: str, after: str, seen: int, rules: Query) -> None:
         """rules is the result of query_of_rules, or empty for the watch of a single file."""
@@ -89,6 +93,7 @@ class Sharing:
         self.nodes, self.runtime, self.timeout = nodes, runtime, timeout
         # The streams by Runtime.scope and a number. They are added by setdefault, without a lock, because a fork could leave a lock held.
         self.streams: dict[tuple[object, int], SharedStream] = {}
+        self.reporting = Reporting(nodes, runtime)
         self._refused_at = -inf
         self.places: dict[object, float] = {}  # for each new watch with a stream of its own: until when it counts against MAX_ALONE
         self.newest: object = None  # the key of the watch that was last added to places
@@ -170,6 +175,7 @@ class Sharing:
         for stream in list(self.streams.values()):
             if stream.is_over and stream.is_at_home and stream.job is not None:
                 await stream.job.stop()
+        await self.reporting.settle()
 
 
 class SharedStream(Resumer):
@@ -189,6 +195,7 @@ class SharedStream(Resumer):
         # The watches in the request that opened the current stream; an event names its watch by an index into this list.
         self._listed: list[Subscription] = []
         self._is_stale = False  # true if _listed is out of date, so that the stream has to reopen
+        self._stale_at = inf  # when the stream becomes stale, because its node lists a watch that has ended
         self.gathered = Flag(sharing.runtime)  # set when the stream no longer waits for further watches before it opens
         if time.monotonic() >= sharing.gather_until:
             self.gathered.set()
@@ -234,12 +241,19 @@ class SharedStream(Resumer):
         return True
 
     def remove(self, subscription: Subscription) -> None:
-        """Remove a watch. The node keeps sending its events until the stream reopens, because a removal alone is not worth a handshake."""
+        """Remove a watch. Until the stream reopens, the node keeps sending its events, and lists it among the watchers of its files.
+
+        A mirror would seem to be behind, or to reject its files, so the stream reopens at its next event. A program's plain watch can wait
+        for another reason to reopen, up to LINGER_TIME. The library's own watches are not worth a handshake.
+        """
         if not self.is_at_home:  # Do not take the lock: a fork may have ended the thread that held it.
             subscription.stream = None
             return
         with self._lock:
-            self.subscriptions.pop(subscription, None)
+            if subscription in self.subscriptions:
+                self.subscriptions.pop(subscription, None)
+                if subscription.needs_unlisting:
+                    self._stale_at = min(self._stale_at, time.monotonic() + (0 if subscription.reporter else LINGER_TIME))
             is_last = not self.subscriptions and not self.is_over
             self.is_over |= is_last
         if is_last:
@@ -319,7 +333,7 @@ class SharedStream(Resumer):
         if stream is None:
             return
         left = self._batch_left  # Read the time before _is_stale. Then either this job or add closes the stream for a new watch.
-        if self._is_stale and left <= 0 and self._may_reopen(stream):
+        if (self._is_stale or self._stale_at <= time.monotonic()) and left <= 0 and self._may_reopen(stream):
             self._drop()
             return
         event = await self._receive(stream, left if left > 0 else inf)
@@ -343,14 +357,15 @@ class SharedStream(Resumer):
     async def _open(self) -> Stream | None:
         """Open the stream. If all nodes are too old for some watches, return None: those wait alone, so that they delay no other watch."""
         await self._await_resume()
-        self._is_stale, self._waste = False, 0
+        self._is_stale, self._stale_at, self._waste = False, inf, 0
         self._listed = list(self.subscriptions)
         for subscription in self._listed:
             subscription.take_gap()
         body = json.dumps({"watches": [subscription.spec for subscription in self._listed]}).encode()
         timeout = max(self._timeout, self._nodes.round_time)
         demanding = [subscription for subscription in self._listed if subscription.needs_new_node]
-        query, headers = NEW_RULES if demanding else {}, {"Content-Type": "application/json"}
+        reporting, reporters = self._sharing.reporting, [subscription.reporter for subscription in self._listed]
+        query, headers = NEW_RULES if demanding else {}, {"Content-Type": "application/json", **reporting.headers_for(reporters)}
         try:
             stream = await self._nodes.open(WATCHES, query, headers, timeout, BEAT, self._attempts, body)
         except Unavailable as why:
@@ -360,6 +375,7 @@ class SharedStream(Resumer):
                 self._evict(subscription, None)
             return None
         self._waits, self._sharing.has_worked = False, True
+        reporting.attach(stream, reporters)
         return self._adopt(stream)
 
     def _readable_glob(self) -> str:
@@ -375,7 +391,11 @@ class SharedStream(Resumer):
         elif event.get("event") == "end":
             if json.loads(event["data"]).get("reason") == "NODE_FULL":
                 self._sharing.note_refusal()
+            subscription.needs_unlisting = False
             self._evict(subscription, event)
+        elif event.get("event") == "ask":
+            if subscription.reporter is not None:
+                subscription.reporter.note_ask(json.loads(event["data"])["rev"], subscription.spec["seen"])
         elif "data" in event:
             told = json.loads(event["data"])
             subscription.spec["after"], subscription.spec["seen"] = event["id"], told["rev"]

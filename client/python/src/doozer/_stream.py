@@ -59,6 +59,9 @@ class Stream:
         self.beat = int(named) / 1000 if named.isdecimal() else BEAT
         # The position after which the watch begins; empty if a proxy has removed the header.
         self.position = answer.fields.get("doozer-position", "")
+        # Names the stream in the reports of its mirrors; empty if the node takes no reports.
+        self.token = answer.fields.get("doozer-stream", "")
+        self.on_close: Callable[[], None] | None = None
         # True if the node has only checked the watch, so that there are no events and no connection.
         self.is_only_checked = answer.status == 204
         # True while part of an event has arrived. If the stream reopened at such times, a long value might never get through.
@@ -118,6 +121,8 @@ class Stream:
     def close(self) -> None:
         """Release the connection."""
         self._answer.connection.close()
+        if self.on_close is not None:
+            self.on_close()
 
 
 def final_error_in(end: Event) -> DoozerError | None:

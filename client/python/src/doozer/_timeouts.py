@@ -135,10 +135,23 @@ ACCEPT_TIME = 1.0
 BUSY_TIME = 3.0
 # A new watch with a stream of its own counts against _sharing.MAX_ALONE for this long, or until it is closed.
 PLACE_TIME = 5.0
+# After a program has closed a plain watch, the shared stream reopens without it within about this time. Until then, nodes list the watch.
+LINGER_TIME = 10.0
 # After a node or a proxy has refused a shared stream, watches use streams of their own for this long.
 UNSHARED_TIME = 60.0
 # The shortest and the longest pause before a registration reopens the watch of its file, so that renewals and mirrors reconnect first.
 RECONNECT_PAUSE = 2.0, 10.0
+
+# Reports of mirrors
+
+# A report waits this long for those of the stream's other mirrors, so that they share a request.
+REPORT_DELAY = 0.002
+# A mirror that has not reached an ask says so after this time. Most checks end sooner, and then one report is enough.
+BEHIND_DELAY = 0.1
+# The least time between two reports of a mirror for which no node has asked.
+UNASKED_PAUSE = 1.0
+# The time for each step of a request with reports: the dial, the handshake and the answer.
+REPORT_TIMEOUT = 5.0
 
 # Backoff
 
@@ -148,3 +161,5 @@ REQUEST_PAUSE = 0.02, 1.0
 RENEWAL_PAUSE = 0.25, 2.0
 # The first and the greatest limit of the random pause before a failed stream reopens.
 WATCH_PAUSE = 1.0, 4.0
+# The first and the greatest limit of the random pause before reports are sent again.
+REPORT_PAUSE = 0.05, 4.0

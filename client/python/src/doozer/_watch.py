@@ -16,6 +16,7 @@ from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Delivery, Inbox
+from ._reports import Reporter
 from ._request import CHECK, UNTIL, name_user, query_of_rules
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
@@ -48,6 +49,8 @@ class BaseWatch(Resumer):
         # the latest revision whose files or changes the program has: no node continues if it was lost
         self._seen = seen or client._seen_changes.before(rev)
         self._is_copy, self._rules = copy is not None, query_of_rules(glob)
+        self._reporter: Reporter | None = None  # set if the watch feeds a mirror
+        self._is_of_program = True  # false for the library's own watches
         self._inbox: Inbox | None = None
         self._shares = True  # without a stream or an inbox, it tries the shared stream next
         self._may_be_short = False  # the program itself reads it
@@ -161,6 +164,7 @@ class BaseWatch(Resumer):
             if not stream.is_only_checked:
                 self._shares, self._attempts.in_background = is_alone and bool(stream.position), True
                 self._adopt(stream)
+                self._sharing.reporting.attach(stream, [self._reporter])
                 if self._shares:
                     self._plan_join(ALONE_TIME)
                 elif shares:
@@ -201,6 +205,7 @@ class BaseWatch(Resumer):
 
     def _subscribe(self, spare: Stream | None) -> Inbox:
         inbox = Inbox(self._runtime, self._client._budget, self._glob, self._last, self._seen, self._rules, self._is_copy)
+        inbox.reporter, inbox.needs_unlisting = self._reporter, self._is_of_program
         if spare is not None:
             inbox.keep_spare(spare)
         self._inbox, self._is_level, self._attempts.in_background = inbox, False, True
@@ -222,6 +227,7 @@ class BaseWatch(Resumer):
     async def _request(self, timeout: float, only_check: bool) -> Stream:
         query = {"glob": self._glob, "rev": None if self._last else self._rev, **self._rules}
         headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": UNTIL, CHECK: "1" if only_check else ""}
+        headers |= self._sharing.reporting.headers_for([self._reporter])
         self._attempts.queue_time = QUEUE_TIME if only_check else 0
         return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, timeout, BEAT, self._attempts)
 
@@ -297,6 +303,10 @@ class BaseWatch(Resumer):
             return None
         if event.get("event") == "end":
             self._note_end(event, may_log_in=bool(self._nodes.other_secrets(stream.secret)))
+            return None
+        if event.get("event") == "ask":
+            if self._reporter is not None:
+                self._reporter.note_ask(json.loads(event["data"])["rev"], self._seen)
             return None
 
         self._last, is_first, change = event.get("id", self._last), self._is_new, None
@@ -376,7 +386,7 @@ class BaseWatch(Resumer):
 def watch_file(client: BaseClient, path: str, after: int) -> BaseWatch:
     """Return a watch of one file after a revision. It also works at nodes of 1.11.0. It sends no request until it is read."""
     watch = BaseWatch(client, path, after + 1)
-    watch._last, watch._rules = str(after), {}
+    watch._last, watch._rules, watch._is_of_program = str(after), {}, False
     return watch
 
 

@@ -239,7 +239,7 @@ func eventOf(e proto.LogEntry) store.Event {
 	}
 }
 
-// move has the source and the target of "doozer mv".
+// move has the source and the target of "doozer mv", or of its undo.
 type move struct {
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -252,7 +252,7 @@ func addMoves(changes []file, events []store.Event) {
 		for end < len(changes) && changes[end].Rev == changes[first].Rev {
 			end++
 		}
-		if changes[first].Verb == undo.Move.String() {
+		if verb := changes[first].Verb; verb == undo.Move.String() || verb == undo.Undo.String() {
 			txn := make([]undo.Event, 0, end-first)
 			for _, ev := range events[first:end] {
 				txn = append(txn, undo.Event{Path: ev.Path, Rev: ev.Seqn, Fields: ev.Fields, Del: ev.Del})

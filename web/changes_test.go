@@ -129,7 +129,7 @@ func TestChangesContinueWithinARevision(t *testing.T) {
 	assert.Equal(t, http.StatusBadRequest, get(t, url+"/v1/changes?skip=1").StatusCode)
 }
 
-// A text finds changes by their paths in any case, and by their authors. Each part has whole revisions.
+// A text finds changes by their paths in any case, their authors and their kinds. Each part has whole revisions.
 func TestChangesWithText(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/ctl/format", "1")
@@ -152,6 +152,8 @@ func TestChangesWithText(t *testing.T) {
 	for text, want := range map[string][][]string{
 		"key":      {{"/key4"}, {"/key3", "/KEY2"}, nil, {"/Key1.json"}, nil},
 		"ANN+json": {nil, {"/Key1.json"}, nil},
+		"txn+key":  {{"/key3", "/KEY2"}, nil, nil},
+		"set+key4": {{"/key4"}, nil, nil},
 	} {
 		var parts [][]string
 		for next := int64(0); next > 0 || parts == nil; {

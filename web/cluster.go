@@ -107,6 +107,9 @@ func (rq *request) serveCluster() error {
 	visible.HideStatus(status, rq.who.User())
 	c, verdict := describeCluster(status, readRegistry(rq.cfg.Store, status.ID)), rq.assess(status, nil)
 	c.Health, c.Summary = healthName(verdict.State()), verdict.String()
+	if c.Health == down {
+		c.noteOutage()
+	}
 	c.Storage, c.Begins, c.Restricted = describeStorage(status), pastBegins(rq.cfg.Store.View(), status), !rq.seesWholeTree()
 	if recoveryOf(status).On {
 		c.Journals = describeJournals(status, c.Nodes, rq.cfg.Node.Journals())

@@ -114,6 +114,20 @@ func (n *nodeInfo) assess(st *proto.Status) (nodeHealth, state string) {
 	return well, well
 }
 
+// noteOutage corrects the nodes without a fault of their own, for a cluster that is down. The only sign of life of
+// another follower is a write, so its state is unknown then.
+func (c *clusterInfo) noteOutage() {
+	for i := range c.Nodes {
+		switch n := &c.Nodes[i]; {
+		case n.Health != well:
+		case n.Member || n.ID == c.Node.ID:
+			n.Health, n.State = weak, "runs, but the cluster is down"
+		default:
+			n.Health, n.State = weak, "unknown while the cluster is down"
+		}
+	}
+}
+
 func formatSilence(d time.Duration) string {
 	if d < 2*time.Minute {
 		return fmt.Sprintf("%.0f s", d.Seconds())
@@ -208,21 +222,27 @@ type healthInfo struct {
 	State    health.State   `json:"state"`
 	Findings health.Verdict `json:"findings"`        // the worst first
 	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first finding
+	// Warning is set if the state is "well", but the cluster is too small to survive a failure.
+	Warning string `json:"warning,omitempty"`
 }
 
 // writeHealth answers with a verdict. The status is 503 while the state is "down", because monitors and
-// load balancers read only the status.
-func writeHealth(w http.ResponseWriter, v health.Verdict) {
-	code := http.StatusOK
-	if v.State() == health.Down {
+// load balancers read only the status. st is the node's status, which is needed only while the state is "well".
+func writeHealth(w http.ResponseWriter, v health.Verdict, st *proto.Status) {
+	code, info := http.StatusOK, healthInfo{State: v.State(), Findings: v, Steps: v[0].Steps()}
+	switch v.State() {
+	case health.Down:
 		code = http.StatusServiceUnavailable
+	case health.Well:
+		info.Warning = health.ToleranceWarning(st)
 	}
-	writeJSON(w, code, healthInfo{v.State(), v, v[0].Steps()})
+	writeJSON(w, code, info)
 }
 
 // serveHealth answers with the node's verdict.
 func (rq *request) serveHealth() error {
-	writeHealth(rq.w, rq.assess(rq.statusInTime()))
+	st, err := rq.statusInTime()
+	writeHealth(rq.w, rq.assess(st, err), st)
 	return nil
 }
 

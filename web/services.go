@@ -68,9 +68,9 @@ const maxListedText = 300
 
 // serveServices serves the instances that the sender may read, with their states.
 func (rq *request) serveServices() error {
-	q := rq.parseQuery("service", "tag", "local", "gone")
+	q := rq.parseQuery("service", "tag", "local", "gone", "gone-filter")
 	dir, tag, local := services.DefaultDir, q.values.Get("tag"), q.flag("local")
-	wantsGone := q.flag("gone")
+	wantsGone, goneFilter := q.flag("gone"), q.rowFilter("gone-filter")
 	if service := q.values.Get("service"); service != "" {
 		dir += "/" + strings.TrimPrefix(strings.TrimSuffix(service, "/"), dir+"/")
 	}
@@ -117,7 +117,7 @@ func (rq *request) serveServices() error {
 		})
 	}
 	if wantsGone {
-		answer.Gone = rq.listGone(v, dir, tag)
+		answer.Gone = rq.listGone(v, dir, tag, goneFilter)
 	}
 	return rq.sendFound(v, answer)
 }
@@ -176,10 +176,16 @@ func ownerOfSession(v visible.View, name string) string {
 }
 
 // listGone returns the instances that have left dir. An empty tag selects all of them.
-func (rq *request) listGone(v visible.View, dir, tag string) *proto.GoneList {
+func (rq *request) listGone(v visible.View, dir, tag string, filter rowFilter) *proto.GoneList {
 	q := past.GoneQuery{Path: dir, Now: rq.cfg.Node.Now()}
 	if tag != "" {
 		q.Tags = []string{tag}
+	}
+	if len(filter.words) > 0 {
+		q.Keeps = func(g proto.GoneInstance) bool {
+			texts := []string{"gone", g.Path, string(g.Cause) + ": " + g.Reason, g.Address, g.Owner}
+			return filter.passes(strings.ToLower(strings.Join(texts, "\n")), "")
+		}
 	}
 	return rq.cfg.Past.GoneInstances(v, q)
 }

@@ -57,6 +57,10 @@ type listedPlace struct {
 	Value   string      `json:"value,omitempty"`
 	AgeMS   *int64      `json:"age_ms,omitempty"` // the time since the file was written, if that is known
 	Expires bool        `json:"expires,omitempty"`
+	// IsStopping is true if the session has ended, and the file stays so that its program has time to stop.
+	IsStopping bool `json:"stopping,omitempty"`
+	// LeftMS is how much of that time is left at least, if that is known.
+	LeftMS *int64 `json:"time_left_ms,omitempty"`
 	// Owner is the session of a holder, which the list of sessions may lack.
 	Owner *listedSession `json:"owner,omitempty"`
 }
@@ -82,10 +86,7 @@ type lockPaths struct {
 // locks" list them.
 func (rq *request) listSessions() error {
 	q := rq.parseQuery("filter", "local")
-	filter, local := newRowFilter(q.values.Get("filter")), q.flag("local")
-	if len(filter.words) > maxFilterWords {
-		q.fail("a filter has at most %d words", maxFilterWords)
-	}
+	filter, local := q.rowFilter("filter"), q.flag("local")
 	if q.err != nil {
 		return q.err
 	}
@@ -100,14 +101,20 @@ func (rq *request) listSessions() error {
 	})
 }
 
-// rowFilter selects sessions and places. The zero value selects all.
+// rowFilter selects the rows of a list by their texts. The zero value selects all.
 type rowFilter struct {
 	text  string
 	words []string // in lower case
 }
 
-func newRowFilter(text string) rowFilter {
-	return rowFilter{text, strings.Fields(strings.ToLower(text))}
+// rowFilter returns the filter in a URL parameter.
+func (q *query) rowFilter(name string) rowFilter {
+	text := q.values.Get(name)
+	f := rowFilter{text, strings.Fields(strings.ToLower(text))}
+	if len(f.words) > maxFilterWords {
+		q.fail("a %s has at most %d words", name, maxFilterWords)
+	}
+	return f
 }
 
 // passes reports whether each word occurs in the text of a row, which is in lower case. The row's session
@@ -189,6 +196,10 @@ func (s *sessionSnapshot) describeLock(l *searchedLock, filter rowFilter, most i
 		}
 		if !p.Since.IsZero() {
 			place.AgeMS = new(max(0, now.Sub(p.Since).Milliseconds()))
+		}
+		end, isStopping := s.stopping[p.Path]
+		if place.IsStopping = isStopping; !end.IsZero() {
+			place.LeftMS = new(max(0, end.Sub(now).Milliseconds()))
 		}
 		if p.Role == owners.Holder {
 			place.Owner = s.findSession(p.Session)

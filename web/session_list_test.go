@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -181,7 +182,7 @@ func BenchmarkSessionList(b *testing.B) {
 	b.Run("filter", func(b *testing.B) { benchmarkRoute(b, s, "/v1/sessions?local=1&filter=S9999") })
 	b.Run("snapshot", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := readSnapshot(visible.New(b.Context(), w.View(), nil), nil); err != nil {
+			if _, err := readSnapshot(visible.New(b.Context(), w.View(), nil), nil, time.Now()); err != nil {
 				b.Fatal(err)
 			}
 		}

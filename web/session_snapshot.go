@@ -3,12 +3,15 @@ package web
 import (
 	"cmp"
 	"hash/crc32"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/owners"
+	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/store"
@@ -28,6 +31,8 @@ type sessionSnapshot struct {
 	rev      int64
 	locks    []searchedLock
 	sessions []searchedSession // sorted by name
+	// stopping has the places of revoked sessions by their paths, each with its earliest end, or the zero time.
+	stopping map[string]time.Time
 }
 
 // searchedLock is a lock, with the text of each of its places for a rowFilter.
@@ -66,7 +71,7 @@ func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
 		}
 	}
 	began, cache := time.Now(), &rq.snapshots
-	s, err := readSnapshot(rq.endingWithClient(v), user)
+	s, err := readSnapshot(rq.endingWithClient(v), user, rq.cfg.Node.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +95,7 @@ func (rq *request) checkVersion(name, version string) error {
 	}
 	defer rq.turn.end() // before the write
 
-	s, err := readSnapshot(v, rq.who.User())
+	s, err := readSnapshot(v, rq.who.User(), rq.cfg.Node.Now())
 	if err != nil {
 		return err
 	}
@@ -100,8 +105,8 @@ func (rq *request) checkVersion(name, version string) error {
 	return nil
 }
 
-// readSnapshot reads the sessions and locks from v, which is the view of a user.
-func readSnapshot(v visible.View, user *rights.User) (*sessionSnapshot, error) {
+// readSnapshot reads the sessions and locks from v, which is the view of a user. now is the cluster's time.
+func readSnapshot(v visible.View, user *rights.User, now time.Time) (*sessionSnapshot, error) {
 	set, err := owners.Read(localTree{v, user.IsAdmin() || user == rights.Reader()})
 	if err != nil {
 		return nil, err
@@ -111,7 +116,8 @@ func readSnapshot(v visible.View, user *rights.User) (*sessionSnapshot, error) {
 		return nil, err
 	}
 
-	s := &sessionSnapshot{rev: v.Applied(), locks: make([]searchedLock, len(locks))}
+	s := &sessionSnapshot{rev: v.Applied(), locks: make([]searchedLock, len(locks)), stopping: make(map[string]time.Time)}
+	s.nameStoppingPlaces(v, locks, now)
 	holds, awaits := make(map[string][]string), make(map[string][]string)
 	for i, l := range locks {
 		s.locks[i] = searchedLock{l, make([]string, len(l.Queue))}
@@ -130,6 +136,34 @@ func readSnapshot(v visible.View, user *rights.User) (*sessionSnapshot, error) {
 		s.sessions = append(s.sessions, newSearchedSession(one, holds[one.Name], awaits[one.Name]))
 	}
 	return s, nil
+}
+
+// nameStoppingPlaces gives the places of revoked sessions their sessions, labels and roles back, and records them in
+// s.stopping. Such a place has a TTL instead of a session, so package owners takes it for an obstacle.
+func (s *sessionSnapshot) nameStoppingPlaces(v visible.View, locks []owners.Lock, now time.Time) {
+	lifetimes := v.Lifetimes(now)
+	for _, l := range locks {
+		for i := range l.Queue {
+			p := &l.Queue[i]
+			if !p.Expires || !ctl.HasEntryName(p.Path) {
+				continue
+			}
+			session := path.Base(p.Path)[:ctl.GeneratedNameLen]
+			if _, isAlive := v.File(ctl.Sessions + "/" + session); isAlive {
+				continue
+			}
+
+			_, linkRev := v.Get(ctl.Links + p.Path)
+			p.Role, p.Session, p.Label = owners.Waiter, session, past.OwnerOfEnded(v, session, linkRev)
+			if i < l.Front {
+				p.Role = owners.Holder
+			}
+			s.stopping[p.Path] = time.Time{}
+			if ttl := lifetimes.Of(p.Path, p.Token); ttl.Whole > 0 {
+				s.stopping[p.Path] = now.Add(ttl.Left)
+			}
+		}
+	}
 }
 
 // newSearchedSession describes a session, which holds and awaits the locks with some paths.

@@ -80,12 +80,21 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	case w.needsPrompt(r):
 		out.Header().Set("WWW-Authenticate", basicChallenge)
 		http.Error(out, "not ready", http.StatusUnauthorized)
-	case !w.mayRead(r):
+	case !w.reachesLogin(r):
 		refuse("not ready")
+	case !w.mayRead(r): // The client port tells each client as much.
+		switch verdict := verdictWithoutReason(); path {
+		case "/":
+			refuse(verdictPage(verdict, nil))
+		case "/v1/health":
+			writeHealth(out, verdict, nil)
+		default:
+			refuse(proto.DetailNoTree)
+		}
 	case path == "/metrics":
 		w.metrics.ServeHTTP(out, r)
 	case path == "/v1/health":
-		writeHealth(out, w.assess())
+		writeHealth(out, w.assess(), nil)
 	case path == "/" && health.NeedsOperator(why.Cause):
 		refuse(verdictPage(w.assess(), why.Commands))
 	case path == "/" || path == "/readyz" && r.URL.Query().Has("verbose"):
@@ -95,13 +104,21 @@ func (w *Waiting) answer(out http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// verdictWithoutReason returns what "doozer status" tells a user whose secret the node cannot check yet.
+func verdictWithoutReason() health.Verdict {
+	own := health.WaitOfRefusal("this node", proto.ReasonNoTree, proto.DetailNoTree)
+	return health.Assess(health.Facts{Waiting: []health.Wait{own}})
+}
+
+// reachesLogin reports whether a Server would accept the host name and the client certificate of a request.
+func (w *Waiting) reachesLogin(r *http.Request) bool {
+	rq, cfg := &request{Server: w.guard, r: r}, &w.guard.cfg
+	return rq.isForOwnHost() && (cfg.Keys == nil || !cfg.ClientKeys || cfg.Keys.Client(r.TLS) == nil)
+}
+
 // mayRead reports whether a Server would let the sender of a request read.
 func (w *Waiting) mayRead(r *http.Request) bool {
-	rq, cfg := &request{Server: w.guard, r: r}, &w.guard.cfg
-	if !rq.isForOwnHost() || cfg.Keys != nil && cfg.ClientKeys && cfg.Keys.Client(r.TLS) != nil {
-		return false
-	}
-	return access.LevelOf(rq.identify().User()) >= access.Read
+	return w.reachesLogin(r) && access.LevelOf((&request{Server: w.guard, r: r}).identify().User()) >= access.Read
 }
 
 // needsPrompt reports whether a browser opens the page without a secret that it needs. A browser

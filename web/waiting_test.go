@@ -65,6 +65,19 @@ func TestWaitingTellsReaders(t *testing.T) {
 	}
 }
 
+// A user's secret cannot be checked yet, so the user gets the verdict without the reason.
+func TestWaitingTellsUsersTheState(t *testing.T) {
+	secrets, err := access.New("rw", "ro")
+	assert.Equal(t, nil, err)
+	for _, path := range []string{"/", "/v1/health", "/v1/files/a"} {
+		r, got := httptest.NewRequest("GET", "http://localhost"+path, nil), httptest.NewRecorder()
+		r.SetBasicAuth("ann", "her-secret")
+		NewWaiting("a:1", Config{Secrets: secrets}).answer(got, r)
+		assert.T(t, strings.Contains(got.Body.String(), "node waits for its cluster: see its log"), path, got.Body)
+		assert.T(t, !strings.Contains(got.Body.String(), "a:1"), path, got.Body)
+	}
+}
+
 // A browser sends a secret only after status 401.
 func TestWaitingAsksBrowserForSecret(t *testing.T) {
 	secrets, err := access.New("rw", "ro")

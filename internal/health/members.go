@@ -101,6 +101,16 @@ func (f Facts) describeTolerance() string {
 	return ""
 }
 
+// ToleranceWarning returns a clause for a cluster that is well, but too small to survive a failure. It returns ""
+// for a larger cluster. That is no finding, because an operator may want such a cluster.
+func ToleranceWarning(st *proto.Status) string {
+	if len(st.Members) == 0 || margin(st) > 0 {
+		return ""
+	}
+	return "one more failure would stop writes: the cluster has only " + count(len(st.Members), "member") +
+		", and fault tolerance needs 3"
+}
+
 func (f Facts) noMajority() Finding {
 	st := f.Status
 	lost := f.members(func(m proto.MemberStatus) bool { return isSilent(m) || isIsolated(st, m) })

@@ -35,6 +35,9 @@ type GoneQuery struct {
 	proto.GoneFilter
 	Path string    // Path names an instance, a service, or a directory of services.
 	Now  time.Time // Now is the cluster's time.
+
+	// Keeps selects instances before the limits apply, unless it is nil. It cannot use the field ServiceDown.
+	Keeps func(proto.GoneInstance) bool
 }
 
 // departure is the deletion of the last file of the instance at path.
@@ -120,7 +123,7 @@ func findDepartures(v visible.View, q GoneQuery) (found []*goneService) {
 			continue
 		}
 		seen[d.path] = true
-		if isRegistered(v, d.path) || !d.hadTags(v, q.Tags) {
+		if isRegistered(v, d.path) || !d.hadTags(v, q.Tags) || q.Keeps != nil && !q.Keeps(d.describeInstance(v)) {
 			continue
 		}
 
@@ -226,6 +229,17 @@ func explainEnding(g *proto.GoneInstance) string {
 		reason += "; last failed check: " + g.FailedCheck
 	}
 	return reason
+}
+
+// OwnerOfEnded returns the label of a session that has ended, or its name if the history lacks the label.
+// cleanedAt is a revision at which the nodes have changed one of the session's files after its end.
+func OwnerOfEnded(v visible.View, session string, cleanedAt int64) string {
+	before, ok := v.Before(cleanedAt)
+	if !ok {
+		return session
+	}
+	owner, _ := findSessionEnd(before, session)
+	return owner
 }
 
 // findSessionEnd returns the label of a session, or else its name, and the origin of the session's

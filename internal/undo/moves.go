@@ -100,11 +100,12 @@ func (t *movingTxn) findRoots() *moveRoots {
 	return r
 }
 
-// RootsOfMove returns the source and the target path of a move, from the changes of one of its transactions. ok is
-// false if these are of another command, or do not show both paths.
+// RootsOfMove returns the source and the target path of a move, from the changes of one of its transactions. The
+// undo of a move is a move in the other direction. ok is false if the changes are of another command, or do not
+// show both paths.
 func RootsOfMove(changes []Event) (from, to string, ok bool) {
 	t := movingTxn{Command: CommandOf(changes[0].Fields, changes[0].Rev)}
-	if t.Kind != Move {
+	if t.Kind != Move && (t.Kind != Undo || t.roots.last == 0) {
 		return "", "", false
 	}
 	for _, c := range changes {

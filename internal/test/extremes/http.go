@@ -70,7 +70,7 @@ var routes = map[string]route{
 	"GET /v1/export":        {fields: "path=directory! at local"},
 	"POST /v1/check-edit":   {fields: "path=document!", body: (*Source).Value},
 
-	"GET /v1/services":            {fields: "service tag=text gone local"},
+	"GET /v1/services":            {fields: "service tag=text gone gone-filter=text local"},
 	"GET /v1/prometheus-sd":       {fields: "service dir=directory"},
 	"POST /v1/drains/{path...}":   {fields: "host=text ttl force new dry-run id Doozer-Reason"},
 	"DELETE /v1/drains/{path...}": {fields: "host=text dry-run id Doozer-Reason"},

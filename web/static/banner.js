@@ -12,7 +12,7 @@ const PAGES_EVERY = 60_000; // ms between two requests for the other nodes
 
 /**
  * One line of the banner. The node sends these in /v1/health.
- * @typedef {{state: string, why: string, cure: string, steps?: string}} Finding
+ * @typedef {{state: string, why: string, cure: string, steps?: string, warning?: string}} Finding
  */
 
 /** The states that replace an old verdict, which may no longer be true. */
@@ -45,9 +45,9 @@ function findingOf(err) {
 async function askNode() {
   // While the cluster is down, the status is 503, and the error has the findings.
   const answer = await getJSON("health", {}, AbortSignal.timeout(PATIENCE)).catch((err) => err);
-  const { findings, steps } = answer;
+  const { findings, steps, warning } = answer;
   noteSilence(!findings && kindOf(answer) === "down");
-  return findings ? [{ ...findings[0], steps }, ...findings.slice(1)] : [findingOf(answer)];
+  return findings ? [{ ...findings[0], steps, warning }, ...findings.slice(1)] : [findingOf(answer)];
 }
 
 /**
@@ -84,15 +84,16 @@ export function linksTo(pages) {
 
 /**
  * Returns the line for a finding, with the same text as in doozer status. A cluster that is well needs no action, so its details
- * are only in the tooltip.
+ * are only in the tooltip, unless it cannot survive a failure.
  * @param {Finding} finding
  * @returns {HTMLElement}
  */
-function lineOf({ state, why, cure, steps }) {
+function lineOf({ state, why, cure, steps, warning }) {
   const line = element("p");
   line.append(element("strong", "", `${state}:`));
   if (state === "well") {
-    line.append(" the cluster works.");
+    if (warning) line.replaceChildren(element("strong", "caution", `well, but ${warning}.`));
+    else line.append(" the cluster works.");
     line.title = `${state}: ${why}.`;
     return line;
   }

@@ -10,8 +10,6 @@ import { reasonOf } from "./reason.js";
 import { format } from "./route.js";
 import { originOf, plural, printable, size } from "./value.js";
 
-const MOST = 20; // differences that one click shows
-
 /** @typedef {import("./change-runs.js").Change} Change */
 /** @typedef {import("./change-runs.js").Run} Run */
 
@@ -72,13 +70,13 @@ export class ChangeRows {
  * @param {boolean} isFiltered
  * @returns {string}
  */
-function summarize({ changes, count, deleted, dir, move }, isPart, isFiltered) {
+function summarize({ first, changes, count, deleted, dir, move }, isPart, isFiltered) {
   const drainMarks = changes.filter(({ verb }) => verb === "drain" || verb === "undrain");
   if (drainMarks.length > 0) return drainMarks.map(({ path }) => path.slice(DRAINED.length)).join(", ");
   /** @param {number} n */
   const files = (n) => `${isPart ? "at least " : ""}${plural(n, isFiltered ? "matching file" : "file")}`;
-  // A filter, or the rules of the user, can hide either path of a moved file.
-  if (move) return `${files(Math.max(deleted, count - deleted))} from ${move.from} to ${move.to}`;
+  // A filter, or the rules of the user, can hide either path of a moved file. An undo can also restore files that a move had replaced.
+  if (move && (first.verb !== "undo" || count === 2 * deleted)) return `${files(Math.max(deleted, count - deleted))} from ${move.from} to ${move.to}`;
   return `${files(count)} in ${dir}${deleted ? `, ${deleted.toLocaleString("en")} deleted` : ""}`;
 }
 
@@ -212,7 +210,7 @@ function foldedRow({ first, changes, count }, kind, summary, isOpen) {
   // One file after the other, because each can need the journal.
   async function showDifferences() {
     if (listed.length === 0) setOpen(true);
-    for (const file of listed.slice(0, MOST)) {
+    for (const file of listed) {
       if (file.element.isConnected) await file.showDifference();
     }
   }

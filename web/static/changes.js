@@ -10,6 +10,7 @@ import { Latest } from "./latest.js";
 import { element } from "./line.js";
 import { changesOf, searchOf } from "./log.js";
 import { endOfLog, LogGaps } from "./log-gaps.js";
+import { showLastingOutcome } from "./outcome.js";
 import { write } from "./table.js";
 
 const PAGE = 100; // changes requested at once
@@ -38,7 +39,7 @@ export class Changes {
   #pause = button("Pause", () => this.#toggle());
   #news = button("Newer changes", () => this.#top(), "primary");
   #list = element("ol", "log");
-  #rows = new ChangeRows(this.#list, (text) => write(this.#notice, text));
+  #rows = new ChangeRows(this.#list, (text) => showLastingOutcome(this.#notice, text));
   #problem = element("p", "asof");
   #notice = element("p", "notice"); // about an undo
   #end = element("p", "quiet");
@@ -46,7 +47,7 @@ export class Changes {
 
   constructor(el, route) {
     this.#element = el;
-    this.#field = new FilterField(route, () => this.#list.focus(), { placeholder: "Filter: path, author, reason or /config/**", label: "Filter by path, author or reason" });
+    this.#field = new FilterField(route, () => this.#list.focus(), { placeholder: "Filter: path, author, reason or /config/**", label: "Filter by kind, path, author or reason" });
     this.#list.tabIndex = -1;
     const tools = this.#field.element;
     tools.append(this.#pause, this.#news);

@@ -2,9 +2,10 @@
 
 import { getJSON } from "./api.js";
 import { button } from "./button.js";
-import { explainRead, kindOf } from "./failure.js";
+import { describeAge, describeSilence, explainRead, followSilence, isRefusal, kindOf } from "./failure.js";
 import { element } from "./line.js";
 import { login, loginButton } from "./login.js";
+import { withStorage } from "./storage.js";
 import { Table, write } from "./table.js";
 import { size } from "./value.js";
 
@@ -57,8 +58,8 @@ const figure = (n) => n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1
  */
 function cellsOf(client, by) {
   return {
-    User: by === "address" ? "(all)" : client.user || "(no user)",
-    Address: by === "user" ? "(all)" : (client.conn ?? client.addr),
+    User: { text: by === "address" ? "(all)" : client.user || "(no user)", isBoxed: true },
+    Address: { text: by === "user" ? "(all)" : (client.conn ?? client.addr), isBoxed: true },
     "Requests/s": figure(client.requests_per_s),
     "In/s": size(Math.round(client.received_bytes_per_s)),
     "Out/s": size(Math.round(client.sent_bytes_per_s)),
@@ -74,6 +75,8 @@ function cellsOf(client, by) {
 
 /** A view as views.js describes it. It asks the node only while it is in sight. */
 export class ClientsView {
+  #target;
+  #asOf = 0; // when the table was read, in ms
   #problem = element("p", "asof");
   #content = element("div");
   #table = new Table("The busiest clients", COLUMNS);
@@ -84,6 +87,7 @@ export class ClientsView {
 
   /** @param {HTMLElement} target */
   constructor(target) {
+    this.#target = target;
     this.#problem.setAttribute("role", "status");
     const choices = element("div", "choices");
     choices.append(this.#choice("Group by", "by", GROUPINGS), this.#choice("Sort by", "sort", ORDERS));
@@ -95,6 +99,7 @@ export class ClientsView {
     this.#content.append(choices, frame, element("p", "note", note));
     this.#content.hidden = this.#logIn.hidden = true;
     target.append(this.#problem, this.#logIn, this.#content);
+    followSilence(() => describeSilence() && !this.#content.hidden && this.#showProblem(describeSilence()));
   }
 
   show() {
@@ -117,12 +122,16 @@ export class ClientsView {
   }
 
   /**
-   * Returns the buttons that set a parameter of the request.
+   * Returns the buttons that set a parameter of the request. The browser remembers the choice.
    * @param {string} label
    * @param {"by" | "sort"} name
    * @param {string[]} words
    */
   #choice(label, name, words) {
+    const key = `clients-${name}`;
+    withStorage((storage) => {
+      this.#query[name] = words.find((word) => word === storage.getItem(key)) ?? this.#query[name];
+    });
     const group = element("div", "", label);
     group.setAttribute("role", "group");
     group.setAttribute("aria-label", label);
@@ -132,6 +141,7 @@ export class ClientsView {
     for (const word of words) {
       const choose = () => {
         this.#query[name] = word;
+        withStorage((storage) => storage.setItem(key, word));
         mark();
         this.show();
       };
@@ -156,6 +166,8 @@ export class ClientsView {
       /** @type {{clients: Client[], missing?: {addr: string, error: string}[]}} */
       const list = await getJSON("clients", this.#query, signal);
       this.#logIn.hidden = true;
+      this.#asOf = Date.now();
+      this.#target.classList.remove("outdated");
       const missing = (list.missing ?? []).map(({ addr, error }) => `The clients of ${addr} are missing: ${error}.`);
       write(this.#problem, missing.join(" "));
       this.#table.show(list.clients.map((client) => ({ cells: cellsOf(client, this.#query.by) })));
@@ -164,9 +176,19 @@ export class ClientsView {
       if (gone.aborted) return;
       const isDenied = kindOf(err) === "permission";
       if (isDenied) this.hide(); // each further request would be a line in the audit log
-      write(this.#problem, isDenied ? "You are not permitted to see the clients: only administrators are." : explainRead(err, "the clients"));
+      if (isRefusal(err)) this.#content.hidden = true;
+      this.#showProblem(isDenied ? "You are not permitted to see the clients: only administrators are." : explainRead(err, "the clients"));
       this.#logIn.hidden = !isDenied || login.user !== ""; // the node asks a user for no other password
-      this.#content.hidden = true;
     }
+  }
+
+  /**
+   * Says why there is no new list, and marks the table as old if there is one.
+   * @param {string} why
+   */
+  #showProblem(why) {
+    const isOld = !this.#content.hidden;
+    this.#target.classList.toggle("outdated", isOld);
+    write(this.#problem, isOld ? `${why} ${describeAge(this.#asOf)}` : why);
   }
 }

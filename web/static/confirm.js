@@ -54,6 +54,7 @@ export function confirmAction({ question, details, warnings = [], action, previe
   cancel.autofocus = true;
   const buttons = element("p", "buttons");
   const agree = () => (!reason || reason.checkLength()) && dialog.close("yes");
+  if (reason) reason.onEnter = agree;
   buttons.append(cancel, button(action, agree, "danger"));
   preview?.classList.add("preview");
   const paragraphs = details.map((text) => element("p", "", text));

@@ -3,6 +3,7 @@
 import { getJSON, request } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { element } from "./line.js";
+import { changesOf } from "./log.js";
 import { commit } from "./undo.js";
 import { plural } from "./value.js";
 
@@ -67,10 +68,17 @@ export function confirmDeletion({ path, count, sessions, undoBy }, reason) {
  * @param {Reason} reason
  * @returns {Promise<number>}
  */
-export function deleteDirectory({ path, count, rev, tag }, reason) {
+export async function deleteDirectory({ path, count, rev, tag }, reason) {
   const steps = [
     { op: "compare-range", path, of: "files", is: "=", rev: count },
     { op: "del-range", path, rev },
   ];
-  return commit({ tag, files: [steps] }, reason);
+  try {
+    return await commit({ tag, files: [steps] }, reason);
+  } catch (/** @type {any} */ err) {
+    if (err.error !== "REV_MISMATCH") throw err;
+    const page = await changesOf(`${path}/**`, { known: rev }).catch(() => null); // the error names only the directory
+    const [newest] = page?.changes ?? [];
+    throw newest?.rev > rev ? Object.assign(err, { path: newest.path }) : err;
+  }
 }

@@ -58,7 +58,7 @@ async function drain({ path, service, isLast, markRev }, say) {
   if (markRev) details.push("It also stays drained when the drain of its host ends.");
   const warnings = isLast ? [`This is the last instance of ${service} in rotation that you can see. Callers may find no server.`] : [];
 
-  const reason = new Reason();
+  const reason = new Reason(`drain ${path}`);
   const ttl = element("select", "field");
   ttl.append(...Object.entries(TTLS).map(([label, time]) => new Option(label, time)));
   const field = element("label", "reason-field", "Put it back");
@@ -151,8 +151,9 @@ async function changeDrains(method, path, markRev, query, reason) {
  * @returns {string}
  */
 function explainChange(err, path) {
-  if (err instanceof ApiError && /(force|new)=1/.test(err.detail)) return "The service has changed meanwhile. Nothing was written.";
-  return explainWrite(err, `${path} has changed meanwhile. Nothing was written.`);
+  if (err instanceof ApiError && /(force|new)=1/.test(err.detail)) return `The service of ${path} has changed meanwhile. Nothing was written.`;
+  if (err instanceof ApiError && err.error === "REV_MISMATCH") return `${path} has changed meanwhile. Nothing was written.`;
+  return `${path}: ${explainWrite(err)}`;
 }
 
 /** The outcome of a drain or an undrain. It describes the present state of the instance, and so stays true. */

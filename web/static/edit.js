@@ -9,6 +9,7 @@ import { lines } from "./diff.js";
 import { checkEdit, explain, read, sentence, write } from "./files.js";
 import { element } from "./line.js";
 import { LineNumbers } from "./line-numbers.js";
+import { showLastingOutcome } from "./outcome.js";
 import { Reason } from "./reason.js";
 import { difference } from "./shown.js";
 import { lineEnd } from "./text.js";
@@ -47,6 +48,7 @@ export class Editor {
       if (this.#sent === null) this.#say(""); // it was about the earlier text, but an unknown outcome still matters
       this.#measure();
     });
+    this.#reason.onEnter = () => this.#save.hidden || this.save();
     this.#message.setAttribute("role", "status");
     const buttons = element("p", "buttons");
     buttons.append(this.#save, this.#compare, this.#cancel, this.#ending);
@@ -199,7 +201,7 @@ export class Editor {
   }
 
   #say(text) {
-    this.#message.textContent = text;
+    showLastingOutcome(this.#message, text);
   }
 
   #measure() {

@@ -7,6 +7,8 @@ import { format } from "./moment.js";
 export const RETRY = 2_000;
 
 export const NO_ANSWER = "This node does not answer.";
+export const CANNOT_WRITE = "This node cannot write now; another one may.";
+export const OUTCOME_UNKNOWN = "No answer, so it is not known whether this was done, or will be.";
 export const LOGIN_REFUSED = "The node refuses your login. Log in again.";
 
 /**
@@ -72,6 +74,9 @@ export function noteSilence(silent) {
 
 /** Whether the banner says that the cluster is down. */
 export const isClusterDown = () => document.body.dataset.health === "down";
+
+/** Whether the banner says that the cluster works. */
+export const isClusterUp = () => ["well", "at risk"].includes(document.body.dataset.health ?? "");
 
 /**
  * Whether a node has refused a request because it has no quorum. A node that has lost quorum some time ago refuses writes

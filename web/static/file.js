@@ -16,6 +16,7 @@ import { endSession } from "./lock-rows.js";
 import { hadFiles, isClientsFile } from "./log.js";
 import { login } from "./login.js";
 import { newFile } from "./newfile.js";
+import { showLastingOutcome } from "./outcome.js";
 import { Reason } from "./reason.js";
 import { confirmRestore } from "./restore.js";
 import { format } from "./route.js";
@@ -141,7 +142,7 @@ export class FilePanel {
     });
     this.#undo = new Undo(path, (text) => this.#report(path, text));
     this.#past.hidden = true; // until it is loaded
-    this.#below.href = format({ view: "changes", filter: path === "/" ? "" : `${path}/` });
+    this.#below.href = format({ view: "changes", filter: path === "/" ? "" : `${path}/**` });
     this.#past.replaceChildren(this.#undo.element, this.#below, this.#history.element);
   }
 
@@ -324,7 +325,7 @@ export class FilePanel {
   async #delete(path, { rev, owned }) {
     const session = SESSION.exec(path)?.[1];
     if (session) return endSession(session, (text) => this.#report(path, text));
-    const reason = new Reason();
+    const reason = new Reason(`delete ${path}`);
     const details = ["Its history is kept."];
     const warnings = owned ? ["A session owns this file, such as a lock or a service. Its program may still run, and an undo does not bring the file back."] : [];
     if (!(await confirmAction({ question: `Delete ${path}?`, details, warnings, action: "Delete the file", reason }))) return;
@@ -334,11 +335,10 @@ export class FilePanel {
   async #deleteDir(path) {
     const undo = this.#undo;
     const plan = await this.#prepare(path, () => planDeletion(path));
-    const reason = new Reason();
+    const reason = new Reason(`delete ${path}`);
     if (!plan || !(await confirmDeletion(plan, reason))) return;
     const act = async () => undo.deleted(await deleteDirectory(plan, reason));
-    const changed = "The directory has changed since the question. Nothing was deleted.";
-    await this.#write(path, `Deleted ${plural(plan.count, "file")}.`, act, reason, changed);
+    await this.#write(path, `Deleted ${plural(plan.count, "file")}.`, act, reason);
   }
 
   async #downloadDir(path, past) {
@@ -368,7 +368,7 @@ export class FilePanel {
 
   // Writes a local file to target, which is the panel's path or lies in that directory.
   async #upload(path, target, file) {
-    const reason = new Reason();
+    const reason = new Reason(`upload ${target}`);
     const answer = await confirmUpload(target, file, reason);
     const act = () => write(target, answer.bytes, answer.rev, reason);
     if (typeof answer === "string") this.#report(path, answer);
@@ -376,7 +376,7 @@ export class FilePanel {
   }
 
   async #restore(path, change) {
-    const reason = new Reason();
+    const reason = new Reason(`restore ${path}`);
     const transaction = await this.#prepare(path, () => confirmRestore(path, change, reason));
     if (transaction) await this.#write(path, `The file has the value of ${nameRevision(change)} again.`, () => commit(transaction, reason), reason);
   }
@@ -396,9 +396,9 @@ export class FilePanel {
     }
   }
 
-  async #write(path, done, act, reason, changed) {
+  async #write(path, done, act, reason) {
     if (path === this.#place.path) this.#say("Writing…");
-    this.#report(path, reason.addRemark(await attempt(done, act, changed)));
+    this.#report(path, reason.addRemark(await attempt(done, act)));
   }
 
   // The panel can be at another path by now, because the browser's back button works during a question.
@@ -410,7 +410,7 @@ export class FilePanel {
   }
 
   #say(text) {
-    this.#notice.textContent = text;
+    showLastingOutcome(this.#notice, text);
   }
 
   async #copy() {

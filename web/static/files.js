@@ -1,7 +1,7 @@
 // Files in the node's store: reading one, and writing it by compare-and-set.
 
 import { ApiError, getJSON, refused, request, revisionOf } from "./api.js";
-import { kindOf, lacksQuorum, LOGIN_REFUSED, NO_ANSWER, NO_QUORUM } from "./failure.js";
+import { CANNOT_WRITE, kindOf, lacksQuorum, LOGIN_REFUSED, NO_ANSWER, NO_QUORUM, OUTCOME_UNKNOWN } from "./failure.js";
 import { localize } from "./moment.js";
 import { textOf } from "./text.js";
 import { lifetimeOf } from "./timeleft.js";
@@ -65,7 +65,7 @@ export async function read(path, { rev = 0, local = false, signal } = {}) {
 // time limit, because the browser may have to ask the user for a secret.
 export async function write(path, bytes, rev, reason, signal) {
   const headers = rev ? { "If-Match": `"${rev}"` } : { "If-None-Match": "*" };
-  return revisionOf(await reason.requestWrite("PUT", asOutsider(place(path)), { headers, body: bytes, signal }));
+  return revisionOf(await reason.requestWrite("PUT", asOutsider(place(path)), { headers, body: bytes, signal }).catch(blame(path)));
 }
 
 // Asks the node whether "doozer edit" would question a new value. Returns { warning, line }; or, if it would not, {}
@@ -86,24 +86,29 @@ export async function checkEdit(path, bytes, signal) {
 
 // Deletes the file at a path if its revision is still rev.
 export async function remove(path, rev, reason) {
-  await reason.requestWrite("DELETE", asOutsider(place(path)), { headers: { "If-Match": `"${rev}"` } });
+  await reason.requestWrite("DELETE", asOutsider(place(path)), { headers: { "If-Match": `"${rev}"` } }).catch(blame(path));
 }
 
-// Performs a write, and returns a sentence about its outcome. changed is the sentence for a failed comparison.
-export async function attempt(done, act, changed = "") {
+// Returns a function that throws an error again, with the path of the file that has caused it.
+export const blame = (path) => (err) => {
+  throw Object.assign(err, { path });
+};
+
+// Performs a write, and returns a sentence about its outcome.
+export async function attempt(done, act) {
   try {
     await act();
     return done;
   } catch (err) {
-    return explainWrite(err, changed);
+    return explainWrite(err);
   }
 }
 
-// The error of a write as sentences, which also say whether anything was written.
+// The error of a write as sentences, which also say whether anything was written. changed replaces those for a failed comparison.
 export function explainWrite(err, changed = "") {
   if (changed && err.error === "REV_MISMATCH") return changed;
   if (refused(err)) return `${explain(err)} Nothing was written.`;
-  return "No answer, so it is not known whether this was done, or will be.";
+  return OUTCOME_UNKNOWN;
 }
 
 // An error as a sentence for the user.
@@ -115,15 +120,15 @@ export function explain(err) {
   if (lacksQuorum(err)) return NO_QUORUM;
   switch (err.error) {
     case "READONLY":
-      return "This node cannot write now; another one may.";
+      return CANNOT_WRITE;
     case "REV_MISMATCH":
-      return "The file has changed meanwhile.";
+      return `${err.path ?? "A file"} has changed meanwhile.`;
     case "BAD_PATH":
       return `This path is invalid: ${err.detail.replace("bad path: ", "")}.`;
     case "ISDIR":
-      return "This path is a directory.";
+      return `${err.path ?? "This path"} is a directory.`;
     case "NOTDIR":
-      return "A parent of this path is a file, not a directory.";
+      return `A parent of ${err.path ?? "this path"} is a file, not a directory.`;
     case "TOO_LATE":
       return sentence(localize(err.detail));
   }

@@ -21,6 +21,11 @@ export function testOf(filter) {
   return filter.startsWith("/") ? (path) => path.startsWith(filter) : (path) => path.includes(filter);
 }
 
+const MOST_WORDS = 16; // a node refuses a filter with more
+
+// The words of a filter that the node searches for. The first ones are enough to find a long text that the user has pasted.
+export const wordsOf = (filter) => filter.trim().split(/\s+/, MOST_WORDS).join(" ");
+
 const ETCD_DIR = "/etcd/";
 const ESCAPED_BYTE = /\.[%+]?|[,ø][0-9A-F]{2}|.þ[0-9A-F]/g;
 

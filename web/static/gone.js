@@ -15,6 +15,7 @@ import { plural } from "./value.js";
  * @property {string} cause
  * @property {string} reason
  * @property {boolean} [crashed]
+ * @property {string} [failed_check] the output of a check, with which the reason ends
  * @property {boolean} service_down
  */
 
@@ -36,22 +37,31 @@ export const GONE_COLUMNS = {
   Left: "since",
 };
 
+const ONE_LINE = 40; // characters of an owner up to which its column insists on one line
+
+/**
+ * Returns the cell for the owner of an instance.
+ * @param {string} text
+ */
+export const ownerCell = (text) => ({ text, isBoxed: text.length <= ONE_LINE });
+
 /**
  * Returns the table row of an instance, with the texts that the filter searches.
  * @param {GoneInstance} gone
- * @returns {{look: string, texts: string[], cells: object}}
+ * @returns {{key: string, look: string, texts: string[], cells: object}}
  */
 export function rowOfGone(gone) {
-  const { path, service, instance, address = "", owner = "", left, cause, reason } = gone;
+  const { path, service, instance, address = "", owner = "", left, cause, reason, failed_check: output = "" } = gone;
   const lookOfCause = cause === "unregistered" && !gone.crashed ? "free" : "weak";
   return {
+    key: path,
     look: gone.service_down ? "bad" : lookOfCause,
-    texts: ["gone", path, cause, reason, address, owner],
+    texts: ["gone", path, `${cause}: ${reason}`, address, owner],
     cells: {
       Instance: `${service}/${instance}`,
-      Cause: `${cause}: ${reason}`,
+      Cause: { text: `${cause}: ${reason.slice(0, reason.length - output.length)}`, stored: output },
       Address: { stored: address },
-      "Registered by": { text: owner, isBoxed: true },
+      "Registered by": ownerCell(owner),
       Left: left ? format(new Date(left)) : "",
     },
   };
@@ -67,7 +77,7 @@ export function limitsOfGone(list) {
   const limits = [];
   if (list.omitted > 0) {
     limits.push(`This page omits ${plural(list.omitted, "instance")} that left earlier.`);
-    limits.push('The command "doozer services -gone NAME" shows more of one service.');
+    limits.push('The filter also searches those, and the command "doozer services -gone NAME" shows more of one service.');
   }
   if (!list.history_begins) {
     limits.push("The node's history has no times, so it may be shorter than a day.");

@@ -1,5 +1,7 @@
 // The switch that hides all values, for a shared screen. hide-values.css says which parts of the page those are.
 
+import { withStorage } from "./storage.js";
+
 const NAME = "hide-values"; // of the document's class, and in the browser's storage
 
 /**
@@ -21,13 +23,4 @@ export function hideValuesBy(toggle) {
   });
   window.addEventListener("storage", recall);
   recall();
-}
-
-/** @param {(storage: Storage) => void} use */
-function withStorage(use) {
-  try {
-    use(localStorage);
-  } catch {
-    // The browser blocks site data, so the switch lasts until the page is closed.
-  }
 }

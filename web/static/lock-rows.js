@@ -1,7 +1,7 @@
 // The rows for the locks and sessions of /v1/sessions, and the dialog that ends a session. web/session_list.go defines the types.
 
 import { confirmAction } from "./confirm.js";
-import { attempt } from "./files.js";
+import { explainWrite } from "./files.js";
 import { element } from "./line.js";
 import { requestWrite } from "./resend.js";
 import { format as addressOf } from "./route.js";
@@ -21,10 +21,12 @@ import { plural } from "./value.js";
  * @property {string} [value]
  * @property {number} [age_ms]
  * @property {boolean} [expires]
+ * @property {boolean} [stopping]
+ * @property {number} [time_left_ms]
  * @property {Session} [owner]
  */
 /** @typedef {{path: string, limit: number, holders: number, waiters: number, obstacles: number, omitted: number, queue: Place[]}} Lock */
-/** @typedef {{look?: string, heading?: boolean, cells: object}} Row */
+/** @typedef {{key?: string, look?: string, heading?: boolean, cells: object}} Row */
 /** @typedef {(text: string) => void} Say */
 
 /** The class of each column, by the column's name. */
@@ -51,18 +53,18 @@ export function rowsOfLock(lock, elapsed, say) {
   const counts = [plural(holders, "holder"), plural(waiters, "waiter"), obstacles > 0 && `${plural(obstacles, "file")} in the way`];
   const heading = { "Lock and queue": { text: path, href: addressOf({ path }) }, State: counts.filter(Boolean).join(", ") };
   /** @type {Row[]} */
-  const rows = [{ heading: true, look: obstacles > 0 ? "weak" : "", cells: heading }];
+  const rows = [{ key: path, heading: true, look: obstacles > 0 ? "weak" : "", cells: heading }];
   for (const place of queue) {
-    const { file, role, token, session, label, value = "", age_ms: age, owner } = place;
+    const { file, role, token, session, label, value = "", age_ms: age, stopping } = place;
     const cells = {
       "Lock and queue": session ? { text: label || session, href: addressOfSession(session) } : { text: file, href: addressOf({ path: file }) },
-      State: describeRole(place, lock),
+      State: describeRole(place, lock) + (stopping ? describeStop(place, elapsed) : ""),
       "In the queue": age === undefined ? "" : inUnits(age + elapsed),
       Value: { stored: value },
       Token: role === "holder" ? String(token) : "",
-      "": say && owner ? { text: "End session", act: () => endHolder(path, place, owner, say) } : "",
+      "": say ? buttonOf(path, place, say) : "",
     };
-    rows.push({ look: LOOKS[role], cells });
+    rows.push({ key: `${file} ${token}`, look: stopping ? "weak" : LOOKS[role], cells });
   }
   if (omitted > 0) rows.push({ cells: { "Lock and queue": `And ${omitted.toLocaleString("en")} more. The filter finds them.` } });
   return rows;
@@ -80,6 +82,29 @@ function describeRole({ role, rank, expires }, { limit, waiters }) {
 }
 
 /**
+ * Says how long the place of an ended session stays.
+ * @param {Place} place
+ * @param {number} elapsed the ms since the node's answer
+ * @returns {string}
+ */
+function describeStop({ role, time_left_ms: left }, elapsed) {
+  const when = left === undefined ? "when its program has had time to stop" : left - elapsed < 1000 ? "in a moment" : `in ${inUnits(left - elapsed)}`;
+  return `: its session has ended, and ${role === "holder" ? "the lock passes on" : "it leaves the queue"} ${when}`;
+}
+
+/**
+ * Returns the cell with the action for a place, or "" if there is none.
+ * @param {string} lock
+ * @param {Place} place
+ * @param {Say} say
+ */
+function buttonOf(lock, place, say) {
+  const { owner, stopping } = place;
+  if (stopping) return { text: "At once", act: () => skipWait(lock, place, say) };
+  return owner ? { text: "End session", act: () => endHolder(lock, place, owner, say) } : "";
+}
+
+/**
  * @param {LockPaths} locks
  * @returns {string}
  */
@@ -94,7 +119,7 @@ function listPaths({ count, paths }) {
  */
 export function rowOfSession({ session, label = "", files, holds, awaits }) {
   const name = { text: session, href: addressOfSession(session) };
-  return { cells: { Session: name, Owner: label, Holds: listPaths(holds), "Waits for": listPaths(awaits), Files: String(files) } };
+  return { key: session, cells: { Session: name, Owner: label, Holds: listPaths(holds), "Waits for": listPaths(awaits), Files: String(files) } };
 }
 
 /**
@@ -113,6 +138,35 @@ async function endHolder(lock, { file, token }, { session, label, files, holds, 
   const question = `End the session of ${by}, which holds ${lock}?`;
   const conditions = { place: file, token: String(token), version };
   await endSession(session, say, { by, dialog: { question, details, preview }, conditions, named: `${by}, which held ${lock},` });
+}
+
+/**
+ * Asks, and takes the locks from a session that has ended, before its program's time to stop is over.
+ * @param {string} lock
+ * @param {Place} place
+ * @param {Say} say
+ */
+async function skipWait(lock, { file, token, session = "", label }, say) {
+  const by = label || session;
+  const details = [`Its session has ended. It keeps its place at ${lock}, and at any other lock, until it has had time to stop.`];
+  const warnings = ["Continue only if you have stopped the program. Otherwise it may still work while the next holder starts."];
+  if (!(await confirmAction({ question: `Pass the locks of ${by} on at once?`, details, warnings, action: "Pass the locks on" }))) return;
+
+  say(`Passing the locks of ${by} on…`);
+  const done = `The locks of ${by} have passed on.`;
+  say(await deleteSession(session, { now: "1", place: file, token: String(token) }, { by, done, changed: `${by} has left ${lock} meanwhile. Nothing was written.` }));
+}
+
+/**
+ * Sends the deletion of a session, and returns sentences about the outcome.
+ * @param {string} session
+ * @param {Record<string, string>} query
+ * @param {{by: string, done: string, changed: string}} words its program, and the sentences for a success and a failed condition
+ * @returns {Promise<string>}
+ */
+function deleteSession(session, query, { by, done, changed }) {
+  const explainFailure = (/** @type {any} */ err) => (err.error === "REV_MISMATCH" ? changed : `${by}: ${explainWrite(err)}`);
+  return requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${new URLSearchParams(query)}`, {}).then(() => done, explainFailure);
 }
 
 /**
@@ -135,8 +189,7 @@ export async function endSession(session, say, { by = session, named = by, dialo
   if (!(await confirmAction({ question, details, ...dialog, warnings, action: "End the session", field }))) return;
 
   say(`Ending the session of ${by}…`);
-  const query = new URLSearchParams({ [when.value]: "1", ...conditions });
-  const end = () => requestWrite("DELETE", `sessions/${encodeURIComponent(session)}?${query}`, {});
   const later = when.value === "revoke" ? " Its locks pass on within its lease and lock-delay." : "";
-  say(await attempt(`The session of ${by} has ended.${later}`, end, `The session of ${named} has changed meanwhile. No session was ended.`));
+  const [done, changed] = [`The session of ${by} has ended.${later}`, `The session of ${named} has changed meanwhile. No session was ended.`];
+  say(await deleteSession(session, { [when.value]: "1", ...conditions }, { by, done, changed }));
 }

@@ -1,7 +1,7 @@
 // The log of changes, as the page reads it.
 
 import { getJSON } from "./api.js";
-import { globOf, testOf } from "./filter.js";
+import { globOf, testOf, wordsOf } from "./filter.js";
 
 const MAX_GLOB = 4096; // bytes; a node refuses a longer glob
 
@@ -25,12 +25,13 @@ export function selectionOf(filter) {
   };
 }
 
-// The same for the view "Changes", where a filter that is no path or glob is a text for the node to search. Any change can match
-// that, by its author or its reason.
+// The same for the view "Changes", where a filter is a text for the node to search, unless it is a glob or names the cluster's
+// own files. Any change can match a text, by its kind, its author or its reason. A glob has no blank, and a question mark alone
+// makes one only of a path.
 export function searchOf(filter) {
   const selection = selectionOf(filter);
-  const isText = selection.clients && /^[^/*?][^*?]*$/.test(filter);
-  return isText ? { ...selectionOf(""), text: filter.normalize("NFC") } : selection;
+  const isOfPaths = !/\s/.test(filter) && (!selection.clients || /^\/?$|\*|^\/.*\?/.test(filter));
+  return isOfPaths ? selection : { ...selectionOf(""), text: wordsOf(filter.normalize("NFC")) };
 }
 
 const NEAR = 20; // changes among which there usually is one with a time, as each node writes a pulse every second
@@ -44,9 +45,13 @@ export async function timeOf(rev) {
   return files.map(({ time }) => time).sort().at(-1);
 }
 
-// A change with a revision. If the history has none, or the node does not answer, the result has only the revision.
+// A change with a revision. If neither the history nor the journal has one, or the node does not answer, the result has only the
+// revision.
 export async function changeAt(rev, signal) {
-  const page = await getJSON("changes", { glob: "/**", before: rev + 1, limit: 1, skip: "0", local: 1 }, signal).catch(() => null);
+  const query = { glob: "/**", clients: 1, before: rev + 1, limit: 1, skip: "0", local: 1 };
+  const ask = (journal) => getJSON("changes", { ...query, journal }, signal).catch(() => null);
+  let page = await ask(0);
+  if (page?.older === "journal" && rev < page.floor) page = await ask(1);
   return page?.changes.find((change) => change.rev === rev) ?? { rev };
 }
 

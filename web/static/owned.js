@@ -21,7 +21,8 @@ export function instanceOf(listed, asOf) {
     state,
     stateName: listed.state,
     reason,
-    details: mark ? `${describeDrains(mark.drains, asOf)}${failure && `; unhealthy: ${failure}`}` : reason,
+    drainText: mark ? `${describeDrains(mark.drains, asOf)}${failure && "; unhealthy: "}` : "",
+    details: mark ? failure : reason, // it can quote a value, or the output of a check
     drains: mark?.drains ?? [],
     asOf,
     address,

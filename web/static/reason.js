@@ -6,14 +6,28 @@ import { printable } from "./value.js";
 
 const LONGEST = 800; // bytes of a reason: client.MaxReason
 
+/** @type {Map<string, string>} the reasons of the writes that have failed, by their actions */
+const unused = new Map();
+
 /** The optional field for the reason of one command. */
 export class Reason {
   element = element("label", "reason-field", "Reason (optional)");
   /** @type {HTMLInputElement} */
   #field = Object.assign(element("input", "field"), { autocomplete: "off" });
   #isLost = false; // whether a node has made a write without keeping the reason
+  #action;
+  /** @type {() => unknown} is called when the user presses Enter in the field */
+  onEnter = () => undefined;
 
-  constructor() {
+  /** @param {string} [action] names the action and its path. If the write fails, the next field for it begins with the same text */
+  constructor(action = "") {
+    this.#action = action;
+    this.#field.value = unused.get(action) ?? "";
+    this.#field.addEventListener("keydown", (e) => {
+      if (e.key !== "Enter" || e.isComposing || e.repeat || e.ctrlKey || e.metaKey) return;
+      e.preventDefault(); // the key would also press the button that gets the focus next
+      this.onEnter();
+    });
     this.#field.addEventListener("input", () => this.#field.setCustomValidity(""));
     this.element.append(this.#field);
   }
@@ -43,9 +57,14 @@ export class Reason {
    * @returns {Promise<Response>}
    */
   async requestWrite(method, what, content) {
-    if (!this.text) return requestWrite(method, what, content);
-    const headers = { ...content.headers, "Doozer-Reason": encodeURIComponent(this.text) };
-    const answer = await requestWrite(method, what, { ...content, headers });
+    unused.delete(this.#action);
+    const { text } = this;
+    if (!text) return requestWrite(method, what, content);
+    const headers = { ...content.headers, "Doozer-Reason": encodeURIComponent(text) };
+    const answer = await requestWrite(method, what, { ...content, headers }).catch((err) => {
+      if (this.#action) unused.set(this.#action, text);
+      throw err;
+    });
     this.#isLost ||= !answer.headers.has("Doozer-Reason-Kept");
     return answer;
   }

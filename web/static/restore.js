@@ -17,7 +17,7 @@ export async function confirmRestore(path, change, reason) {
   const plan = await planUndo({ path, to: change.rev });
   const [write, ...others] = plan.writes;
   if (!write) throw new Refusal("The file has that value already.");
-  if (write.path !== path || others.length > 0) throw new Refusal("This path has become a directory meanwhile.");
+  if (write.path !== path || write.movedFrom || others.length > 0) throw new Refusal("This path has become a directory meanwhile.");
   if (write.op !== "set") throw new Refusal("That value belonged to a session, and cannot be restored."); // the plan deletes the file
 
   const [transaction] = plan.transactions;

@@ -2,12 +2,14 @@
 
 import { drainButtons } from "./drain.js";
 import { followSilence } from "./failure.js";
+import { wordsOf } from "./filter.js";
 import { FilterField } from "./filterfield.js";
-import { GONE_COLUMNS, limitsOfGone, rowOfGone } from "./gone.js";
+import { GONE_COLUMNS, limitsOfGone, ownerCell, rowOfGone } from "./gone.js";
 import { element } from "./line.js";
 import { LOCK_COLUMNS, rowOfSession, rowsOfLock, SESSION_COLUMNS } from "./lock-rows.js";
 import { login } from "./login.js";
 import { format } from "./moment.js";
+import { showOutcome } from "./outcome.js";
 import { concernsInstances, describeCounts, instanceOf, servicesOf } from "./owned.js";
 import { describeProblems, Reading } from "./reading.js";
 import { Table, write } from "./table.js";
@@ -28,8 +30,8 @@ export class ServicesView {
   #filter = null; // null while the view is hidden
   #field;
   #ticker = 0;
-  #instanceList = new Reading("the instances", "services", () => ({ gone: 1 }), () => this.#takeInstances());
-  #sessionList = new Reading("the locks and sessions", "sessions", () => ({ filter: this.#filter }), () => this.#drawSessions());
+  #instanceList = new Reading("the instances", "services", () => ({ gone: 1, "gone-filter": wordsOf(this.#filter) }), () => this.#takeInstances());
+  #sessionList = new Reading("the locks and sessions", "sessions", () => ({ filter: wordsOf(this.#filter) }), () => this.#drawSessions());
   #instances = []; // those of #instanceList, from instanceOf
   #nextExpiry = Infinity; // when the first of their drains ends by its TTL, in ms
   #problem = element("p", "asof");
@@ -67,8 +69,8 @@ export class ServicesView {
 
   show({ filter }) {
     const isSame = filter === this.#filter;
-    if (isSame || this.#filter === null) this.#instanceList.soon(); // also after a new tree, with which the user's rights can have changed
     this.#filter = filter;
+    this.#instanceList.soon(); // also after a new tree, with which the user's rights can have changed
     this.#sessionList.soon();
     if (isSame) return;
     this.#field.show(filter);
@@ -141,7 +143,7 @@ export class ServicesView {
     const groups = services.map((service) => rowsOfService(service, passes, say)).filter((rows) => rows.length > 0);
     this.#services.isPartial = login.isRestricted;
     this.#services.show(groups.flat(), groups.length, services.length);
-    this.#gone.show(answer.gone, passes, login.isRestricted);
+    this.#gone.show(answer.gone, passes, login.isRestricted, this.#filter !== "");
   }
 
   #drawSessions() {
@@ -172,20 +174,20 @@ export class ServicesView {
     if (this.#report) write(this.#outcome, this.#report.describe(answer && !problem ? answer.rev : 0, this.#instances));
   }
 
-  // The rows change their order, so the button with the focus may now stand for another instance, or be gone.
+  // The button with the focus may be gone soon.
   #say(outcome) {
     if (this.#filter === null) return;
     this.#report = typeof outcome === "string" ? null : outcome;
     if (this.#report) this.#instanceList.soon([outcome]);
-    else write(this.#outcome, outcome);
+    else showOutcome(this.#outcome, outcome);
     this.#drawReport();
     const focused = document.activeElement;
     if (focused?.matches("td.action *, body, #services")) this.#outcome.focus();
   }
 
   #notify(text) {
-    write(this.#notice, text);
-    if (!document.activeElement?.matches("input, dialog *")) this.#notice.focus(); // the button now stands for the next holder
+    showOutcome(this.#notice, text);
+    if (!document.activeElement?.matches("input, dialog *")) this.#notice.focus(); // the button may be gone soon
   }
 }
 
@@ -203,22 +205,22 @@ function testOfTexts(filter) {
 // the rows have no buttons.
 function rowsOfService({ service, instances, counts, look }, passes, say) {
   const rows = instances
-    .filter((one) => passes([one.path, one.state, one.stateName, one.reason, one.details, one.address, one.routing, one.tags, one.by], one.session))
+    .filter((one) => passes([one.path, one.state, one.stateName, one.reason, one.drainText, one.details, one.address, one.routing, one.tags, one.by], one.session))
     .map((one) => {
-      const { instance, state, reason, details, address, routing, tags, session, by, time } = one;
+      const { path, instance, state, reason, drainText, details, address, routing, tags, session, by, time } = one;
       const cells = {
         Name: instance,
-        Health: { text: reason ? `${state}: ` : details ? `${state} ` : state, stored: details },
+        Health: { text: (reason ? `${state}: ` : drainText ? `${state} ` : state) + drainText, stored: details },
         Address: { stored: address },
         Routing: routing,
         Tags: { stored: tags },
-        "Registered by": { text: by, isBoxed: true },
+        "Registered by": ownerCell(by),
         Since: time ? format(new Date(time)) : "",
       };
       if (say) Object.assign(cells, drainButtons(one, say));
-      return { session, look: LOOKS[state], cells };
+      return { key: path, session, look: LOOKS[state], cells };
     });
-  return rows.length > 0 ? [{ look, heading: true, cells: { Name: service, Health: describeCounts(counts) } }, ...rows] : [];
+  return rows.length > 0 ? [{ key: service, look, heading: true, cells: { Name: service, Health: describeCounts(counts) } }, ...rows] : [];
 }
 
 // GoneParts shows the instances that are gone. Those of services that are down stand above the present instances, where an
@@ -241,11 +243,12 @@ class GoneParts {
     this.below.hidden = true;
   }
 
-  // list is the field "gone" of /v1/services.
-  show(list, passes, isRestricted) {
+  // list is the field "gone" of /v1/services. The node filters it, because it has room only for a few instances of each service.
+  show(list, passes, isRestricted, isFiltered) {
     const instances = list?.instances ?? [];
     const rowsOf = (isDown) => instances.filter((one) => one.service_down === isDown).map(rowOfGone);
     this.#others.isPartial = isRestricted;
+    this.#others.isFiltered = isFiltered;
     this.#down.showPassing(rowsOf(true), passes);
     this.#others.showPassing(rowsOf(false), passes);
     this.above.hidden = this.#down.shown.length === 0;
@@ -260,6 +263,7 @@ class GoneParts {
 // Part is a table with its heading, or a sentence if it is empty.
 class Part {
   isPartial = false; // whether permissions may hide rows
+  isFiltered = false; // whether the total counts only the things that pass a filter
   shown = []; // the rows in the table
   #table;
   #count = element("span", "count");
@@ -305,7 +309,7 @@ class Part {
     const none = this.isPartial ? "None that you may see." : this.#none;
     let note = this.isPartial ? this.#partial : "";
     if (omitted > 0) note = `And ${plural(omitted, more)}. The filter finds them.`;
-    else if (found === 0) note = total === 0 ? none : "Nothing matches the filter.";
+    else if (found === 0) note = total === 0 && !this.isFiltered ? none : "Nothing matches the filter.";
     this.#fill(rows, found === total ? number(total) : `${number(found)} of ${number(total)}`, note);
   }
 

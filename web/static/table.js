@@ -6,6 +6,7 @@ export class Table {
   element = element("table", "nodes");
   #columns; // [name, class] of each
   #body = element("tbody");
+  #rows = new Map(); // the elements of the rows, by key
 
   // columns has the class of each column by its name. The roles are explicit, because on a phone CSS turns the rows into
   // cards, and browsers no longer treat the element as a table.
@@ -21,17 +22,38 @@ export class Table {
   }
 
   // Shows rows: each cell (see fill) by the name of its column, how the row stands out (look), and whether it is about this
-  // node (self), or is the heading of the rows below it.
+  // node (self), or is the heading of the rows below it. A row with a button or a link needs a key that says what it is about.
+  // Its element then moves with it, so that the focus never passes to another thing.
   show(rows) {
-    while (this.#body.rows.length > rows.length) this.#body.lastChild.remove();
-    while (this.#body.rows.length < rows.length) this.#body.append(this.#emptyRow());
+    const elements = this.#arrange(rows.map(({ key }, i) => key ?? i));
     rows.forEach(({ look = "", self = false, heading = false, cells }, i) => {
-      const tr = this.#body.rows[i];
+      const tr = elements[i];
       tr.dataset.look = look;
       tr.classList.toggle("self", self);
       tr.classList.toggle("heading", heading);
       this.#columns.forEach(([name], k) => fill(tr.cells[k], cells[name] ?? ""));
     });
+  }
+
+  // Returns the element for each key, after putting them in that order. The others move around the one with the focus, which
+  // would lose it by a move.
+  #arrange(keys) {
+    const unused = this.#rows;
+    this.#rows = new Map();
+    const elements = keys.map((key) => {
+      const tr = unused.get(key) ?? this.#emptyRow();
+      unused.delete(key);
+      this.#rows.set(this.#rows.has(key) ? Symbol() : key, tr);
+      return tr;
+    });
+    for (const tr of unused.values()) tr.remove();
+
+    let next = this.#body.firstChild;
+    for (const tr of elements) {
+      if (tr === next || tr.contains(document.activeElement)) next = tr.nextSibling;
+      else this.#body.insertBefore(tr, next);
+    }
+    return elements;
   }
 
   #emptyRow() {

@@ -4,10 +4,11 @@ import { getJSON } from "./api.js";
 import { button } from "./button.js";
 import { explain } from "./files.js";
 import { element } from "./line.js";
-import { changesOf, selectionOf, timeOf } from "./log.js";
+import { searchOf, timeOf } from "./log.js";
 import { format, withZone } from "./moment.js";
 import { revisionAt } from "./past.js";
 import { ageAt, positionOf, POSITIONS } from "./time-scale.js";
+import { nextChange, previousChange } from "./time-steps.js";
 
 const SPARE = 250; // ms between two places while the slider moves; browsers block a page that navigates faster for long
 
@@ -23,7 +24,7 @@ export class TimeBar {
   #seeking = ""; // the time whose revision is requested
   #moving = 0; // a timer, while the slider moves
   #isDragged = false; // whether the user has chosen the slider's position, which then stays
-  #stepping = false;
+  #stepping = null; // aborts the search for the previous or the next change
 
   #slider = element("input", "slider");
   #field = element("input", "field at");
@@ -64,6 +65,7 @@ export class TimeBar {
 
   show(place) {
     const isOther = place.rev !== this.#place.rev;
+    if (isOther || place.filter !== this.#place.filter) this.#stepping?.abort();
     this.#place = place;
     if (!place.rev) this.#isDragged = false;
     const past = place.rev > 0;
@@ -126,6 +128,7 @@ export class TimeBar {
   }
 
   hide() {
+    this.#stepping?.abort();
     document.body.classList.remove("past");
   }
 
@@ -208,17 +211,21 @@ export class TimeBar {
   // Goes to the previous or the next change of those that the view "Changes" has with the same filter.
   async #step(back) {
     if (this.#stepping) return;
-    this.#stepping = true;
+    this.#stepping = new AbortController();
+    const { signal } = this.#stepping;
+    const { rev, filter } = this.#place;
+    this.#problem.textContent = "";
+    this.#time.ariaBusy = true; // the search of the journal can take seconds
     try {
-      const selection = selectionOf(this.#place.filter);
-      const at = this.#place.rev || this.#now;
-      const to = back ? await previous(selection, at) : await next(selection, at);
-      // A watch of all files crosses no recovery, so there would be no step forward from below the floor.
-      if (to && (selection.glob !== "/**" || to >= this.#floor)) this.#go(to);
-    } catch {
-      // Other parts of the page show that the node does not answer.
+      const to = await (back ? previousChange : nextChange)(searchOf(filter), rev || this.#now, signal);
+      signal.throwIfAborted();
+      if (to) this.#go(to);
+      else this.#problem.textContent = `This node knows no earlier change${filter && " that matches the search"}.`;
+    } catch (err) {
+      if (!signal.aborted) this.#problem.textContent = explain(err);
     } finally {
-      this.#stepping = false;
+      this.#stepping = null;
+      this.#time.ariaBusy = this.#seeking !== "";
     }
   }
 
@@ -227,41 +234,4 @@ export class TimeBar {
     e.preventDefault();
     this.#go(0);
   }
-}
-
-// The user sees the effect of the latest change up to at. Returns the revision of the change before that one, or
-// undefined if there is none.
-async function previous({ glob, clients }, at) {
-  const [last] = (await changesOf(glob, { before: at + 1, clients })).changes;
-  return last && (await changesOf(glob, { before: last.rev, clients })).changes[0]?.rev;
-}
-
-// The revision of the first change after at; Infinity if there is none.
-async function next({ glob, clients, has }, at) {
-  const newest = (await changesOf(glob, { clients })).changes[0];
-  if (!newest || newest.rev <= at) return Infinity;
-  const wants = new URLSearchParams({ glob, rev: at + 1, page: "1" }); // a full node has a place for it
-  const watch = new EventSource(`v1/watch?${wants}`);
-  try {
-    return await new Promise((resolve, reject) => {
-      const see = (e) => has(JSON.parse(e.data).path) && resolve(parseInt(e.lastEventId));
-      for (const kind of ["set", "del"]) watch.addEventListener(kind, see);
-      for (const kind of ["end", "error"]) watch.addEventListener(kind, reject);
-    });
-  } catch {
-    return bisect({ glob, clients }, at, newest.rev); // a watch does not cross a change of the user's permissions
-  } finally {
-    watch.close();
-  }
-}
-
-// The revision of the first change after at, from the log. later is the revision of any change after at.
-async function bisect({ glob, clients }, at, later) {
-  while (later - at > 1) {
-    const middle = at + Math.floor((later - at) / 2);
-    const [last] = (await changesOf(glob, { before: middle + 1, clients, known: at })).changes;
-    if (last && last.rev > at) later = last.rev;
-    else at = middle;
-  }
-  return later;
 }

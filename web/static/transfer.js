@@ -6,11 +6,12 @@ import { openDialog, warningsOf } from "./confirm.js";
 import { explain, explainWrite, read } from "./files.js";
 import { element } from "./line.js";
 import { resolvePath } from "./path.js";
+import { showMore } from "./show-more.js";
 import { difference } from "./shown.js";
 import { commit, some, statesOf, willExpire } from "./undo.js";
 import { plural } from "./value.js";
 
-const MOST = 20; // differences in a preview
+const MOST = 20; // differences that a preview shows at first, and for each click
 
 /** @typedef {{op: string, path: string, rev: number, base64: string}} Step */
 /** @typedef {{count: number, first?: string}} Paths */
@@ -57,6 +58,7 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
     planning.abort();
     preview.replaceChildren();
     warnings.replaceChildren();
+    reason.onEnter = () => form.requestSubmit();
     buttons.replaceChildren(cancel, button("Preview", () => form.requestSubmit(), "primary"));
   }
 
@@ -73,7 +75,7 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
     const replaced = writes.filter(({ rev }) => rev > 0);
     const list = await listWrites(plan, [...replaced, ...writes.filter(({ rev }) => !rev)], signal);
     signal.throwIfAborted();
-    preview.replaceChildren(element("p", "", plan.files.length > 0 ? "One transaction writes:" : "There is nothing to write."), list);
+    preview.replaceChildren(element("p", "", plan.files.length > 0 ? "One transaction writes:" : "There is nothing to write."), ...list);
     warnings.replaceChildren(...warningsOf([exposure, ...notesOf(plan, isPartial)].filter(Boolean)));
     if (plan.files.length === 0) return;
 
@@ -82,6 +84,7 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
       agreed = plan;
       dialog.close();
     };
+    reason.onEnter = agree;
     const action = `${verb} ${plural(plan.files.length, "file")}`;
     buttons.replaceChildren(cancel, replaced.length > 0 ? button(`${action}, and replace ${replaced.length}`, agree, "danger") : button(action, agree, "primary"));
   }
@@ -132,19 +135,17 @@ export async function commitTransfer({ verb, from, reason }, plan) {
     const left = verb === "Move" ? await nameLeftBehind(from, plan.rev, rev) : "";
     return { isDone: true, said: reason.addRemark(`${done} ${left}`.trimEnd()) };
   } catch (/** @type {any} */ err) {
-    const changed = err.error === "REV_MISMATCH" ? await nameChanged(plan, err.detail) : "";
+    const changed = err.error === "REV_MISMATCH" ? await nameChanged(err.path) : "";
     return { isDone: false, said: explainWrite(err, changed) };
   }
 }
 
 /**
  * Names the file that has made a plan fail, and that file's author.
- * @param {Plan} plan
- * @param {string} detail of the error, which begins with the number of the step
+ * @param {string | undefined} path
  * @returns {Promise<string>}
  */
-async function nameChanged(plan, detail) {
-  const path = plan.files.flat()[Number(/^step (\d+)/.exec(detail)?.[1]) - 1]?.path;
+async function nameChanged(path) {
   const now = path ? await read(path).catch(() => null) : null;
   return `${path ?? "A file"} was changed${now?.by ? ` by ${now.by}` : ""} after the preview. Nothing was written.`;
 }
@@ -189,23 +190,30 @@ function notesOf({ sessions, expiring, mayHide }, isPartial) {
 }
 
 /**
- * Lists the written files, the first replaced ones with their differences.
+ * Lists the written files, the replaced ones with their differences.
  * @param {Plan} plan
- * @param {Step[]} writes
+ * @param {Step[]} writes the replaced files first
  * @param {AbortSignal} signal
- * @returns {Promise<HTMLElement>}
+ * @returns {Promise<(HTMLElement | string)[]>}
  */
 async function listWrites(plan, writes, signal) {
-  const items = writes.map(async (write, i) => {
+  const items = writes.map((write) => {
     const item = element("li");
     item.append(element("code", "", write.path), element("span", "quiet", write.rev ? " replaced" : " new"));
-    if (write.rev && i < MOST) {
-      const { is, was } = await statesOf(plan, write, signal);
-      if (typeof is?.text === "string" && typeof was?.text === "string" && is.text !== was.text) item.append(difference(is.text, was.text));
-    }
     return item;
   });
+  const replaced = writes.filter(({ rev }) => rev > 0);
+
+  /** @param {number} from */
+  async function addDifferences(from) {
+    const states = await Promise.all(replaced.slice(from, from + MOST).map((write) => statesOf(plan, write, signal)));
+    for (const [i, { is, was }] of states.entries()) {
+      if (typeof is?.text === "string" && typeof was?.text === "string" && is.text !== was.text) items[from + i].append(difference(is.text, was.text));
+    }
+  }
+
+  await addDifferences(0);
   const list = element("ul");
-  list.append(...(await Promise.all(items)));
-  return list;
+  list.append(...items);
+  return [list, showMore(replaced.length, MOST, addDifferences)];
 }

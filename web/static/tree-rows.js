@@ -2,6 +2,7 @@
 
 export class Rows {
   hits = 0; // files that pass the filter
+  ctlHits = 0; // those of them in /ctl
   #top;
   #passes = null; // the filter: a test of paths; null: everything passes
   #opened; // whether a directory is open, by its path, if that was chosen
@@ -21,8 +22,7 @@ export class Rows {
   // Folds all directories that were not opened, also future ones.
   foldAll() {
     this.#foldsOthers = true;
-    this.hits = 0;
-    this.#fitAll(this.#top);
+    this.filterAgain();
   }
 
   get length() {
@@ -109,7 +109,7 @@ export class Rows {
 
   // Applies the test again, because its answers have changed.
   filterAgain() {
-    this.hits = 0;
+    this.hits = this.ctlHits = 0;
     this.#fitAll(this.#top);
   }
 
@@ -126,11 +126,16 @@ export class Rows {
   enter(node) {
     node.hit = !this.#passes || this.#passes(node.path);
     node.rows = node.hit ? 1 : 0;
-    if (node.hit) this.hits++;
+    this.#count(node, 1);
   }
 
   leave(node) {
-    if (node.hit) this.hits--;
+    this.#count(node, -1);
+  }
+
+  #count(node, change) {
+    if (node.hit) this.hits += change;
+    if (node.hit && node.path.startsWith("/ctl/")) this.ctlHits += change;
   }
 
   // Updates the number of rows of a directory, after its entries or their rows have changed.

@@ -208,11 +208,12 @@ export class TreeView {
     this.#cursorRow = this.#cursor ? rows.of(this.#cursor) : 0;
   }
 
-  // How many files pass the filter, as text.
+  // How many files pass the filter, as text. The cluster's own files count apart, because the page's header leaves them out.
   #hits() {
-    const { size, rows } = this.#tree;
+    const { userFiles, rows } = this.#tree;
+    const [found, total, own] = [rows.hits - rows.ctlHits, userFiles, rows.ctlHits].map((n) => n.toLocaleString("en"));
     const remark = this.#search.isPending ? "Searching values…" : this.#search.problem;
-    return this.#place.filter && `${rows.hits.toLocaleString("en")} of ${size.toLocaleString("en")}${remark && `. ${remark}`}`;
+    return this.#place.filter && `${found} of ${total}${rows.ctlHits > 0 ? `, and ${own} in /ctl` : ""}${remark && `. ${remark}`}`;
   }
 
   #click(e) {

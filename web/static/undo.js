@@ -2,7 +2,7 @@
 // sends the transactions as ordinary writes.
 
 import { ApiError, getJSON } from "./api.js";
-import { asOutsider, explain, read } from "./files.js";
+import { asOutsider, blame, explain, read } from "./files.js";
 import { element } from "./line.js";
 import { Reason } from "./reason.js";
 import { difference } from "./shown.js";
@@ -18,8 +18,22 @@ export const refusedMove = (err) => err.move ?? 0;
 
 // Requests the plan of an undo. With the argument to, the plan restores a file or a directory to its state at that revision.
 // With change, it reverts the command at that revision. With neither, the node chooses the last command. Returns the whole answer of
-// /v1/undo-plan with path and change, and in writes the step that sets or deletes each file.
-export async function planUndo({ path, to = 0, change = 0 }, signal) {
+// /v1/undo-plan with path and change, and in writes the result of writesOf.
+export async function planUndo(goal, signal) {
+  const plan = await requestPlan(goal, signal);
+  if (plan.writes.length > 0) return plan;
+  if (plan.readOnly.count > 0) throw new Refusal(`This would change ${plan.readOnly.first}, which you may only read.`);
+  if (plan.blocked.count > 0) throw new Refusal(`A file of a session is in the way of ${plan.blocked.first}.`);
+  if (plan.changed) throw new Refusal(changedSince(plan.changed));
+  return plan;
+}
+
+// The paths of the files that differ from their state at the revision to, and that an undo could restore.
+export async function findDiffering({ path, to }) {
+  return (await requestPlan({ path, to })).writes.map((write) => write.path);
+}
+
+async function requestPlan({ path, to = 0, change = 0 }, signal) {
   const plan = await getJSON("undo-plan", { path, to, change }, signal).catch((err) => {
     throw err.error === "NOENT" ? new Refusal("Neither the history nor the journal has a change of this.") : err;
   });
@@ -28,17 +42,17 @@ export async function planUndo({ path, to = 0, change = 0 }, signal) {
     plan.transactions.push(...more.transactions);
     after = more.next;
   }
-  const writes = plan.transactions.flatMap(({ files }) => writesOf(files));
-  if (writes.length === 0 && plan.readOnly.count > 0) throw new Refusal(`This would change ${plan.readOnly.first}, which you may only read.`);
-  if (writes.length === 0 && plan.blocked.count > 0) throw new Refusal(`A file of a session is in the way of ${plan.blocked.first}.`);
-  if (writes.length === 0 && plan.changed) throw new Refusal(changedSince(plan.changed));
-  return { path, change, ...plan, writes };
+  return { path, change, ...plan, writes: plan.transactions.flatMap(({ files }) => writesOf(files)) };
 }
 
 // The steps that set or delete a file, among the entries of a transaction. An entry has one file, or both halves of a
-// move. Its steps below /ctl set the TTLs.
+// move. Its steps below /ctl set the TTLs. A file that moves back counts once: its step "set" has the deleted path in movedFrom.
 function writesOf(files) {
-  return files.flat().filter(({ op, path }) => (op === "set" || op === "del") && !path.startsWith("/ctl/"));
+  return files.flatMap((steps) => {
+    const writes = steps.filter(({ op, path }) => (op === "set" || op === "del") && !path.startsWith("/ctl/"));
+    const [set, del] = ["set", "del"].map((op) => writes.find((write) => write.op === op));
+    return writes.length === 2 && set && del ? [{ ...set, movedFrom: del.path }] : writes;
+  });
 }
 
 // Some paths of a plan, as in "/a and 2 more".
@@ -72,10 +86,12 @@ export function compareStates({ is, was }) {
   return difference(is?.text ?? "", was?.text ?? "");
 }
 
-// Writes the files of one transaction, all or none, and returns its revision.
+// Writes the files of one transaction, all or none, and returns its revision. An error has the path of the file that has caused it.
 export async function commit({ note = "", tag = "", files }, reason = new Reason()) {
   const headers = { "Content-Type": "application/json", "Doozer-Note": note, ...(tag && { "Doozer-Tag": tag }) };
-  const answer = await reason.requestWrite("POST", asOutsider("txn"), { headers, body: JSON.stringify({ steps: files.flat() }) });
+  const steps = files.flat();
+  const pathOf = ({ detail = "" }) => steps[Number(/^step (\d+)/.exec(detail)?.[1]) - 1]?.path.replace(/^\/ctl\/link\//, "/");
+  const answer = await reason.requestWrite("POST", asOutsider("txn"), { headers, body: JSON.stringify({ steps }) }).catch((err) => blame(pathOf(err))(err));
   return (await answer.json()).rev;
 }
 

@@ -2,16 +2,18 @@
 
 import { button } from "./button.js";
 import { confirmAction } from "./confirm.js";
-import { attempt } from "./files.js";
+import { explainWrite } from "./files.js";
 import { element } from "./line.js";
 import { changeAt, timeOf } from "./log.js";
 import { Reason } from "./reason.js";
+import { showMore } from "./show-more.js";
 import {
-  changedSince, commit, commitParts, compareStates, explainUndo, planUndo, refusedMove, some, statesOf, willExpire,
+  changedSince, commit, commitParts, compareStates, explainUndo, findDiffering, planUndo, refusedMove, some, statesOf, willExpire,
 } from "./undo.js";
 import { nameRevision } from "./value.js";
 
-const MOST = 50; // differences shown at once
+const MOST = 50; // differences shown at first, and for each click
+const MOST_NAMED = 5; // paths in a sentence
 const MAY_HIDE = "Files that you may not read are left out, if there are any.";
 
 export class Undo {
@@ -87,8 +89,9 @@ export class Undo {
     this.#answer.replaceChildren(element("p", "quiet", "Preparing the undo…"));
     try {
       const plan = await planUndo(goal, signal);
-      const first = await Promise.all(plan.writes.slice(0, MOST).map((write) => statesOf(plan, write, signal)));
+      const first = await this.#describe(plan, 0, signal);
       plan.goalName = await nameGoal(plan, signal);
+      plan.isRollback = goal.to > 0;
       if (signal.aborted) return;
       if (plan.writes.length > 0) return void this.#ask(plan, first);
       this.#answer.replaceChildren(...["The files are as they were. There is nothing to write.", ...notesOf(plan), ...warningsOf(plan)].map(paragraph));
@@ -114,23 +117,32 @@ export class Undo {
     this.#answer.replaceChildren(element("p", "", why), buttons);
   }
 
-  // first has the states of the files whose differences are shown.
+  // Returns the elements that show the next writes of a plan, beginning with an index.
+  async #describe(plan, from, signal) {
+    const { writes } = plan;
+    const parts = writes.slice(from, from + MOST).map(async (write) => {
+      const { path, rev, movedFrom } = write;
+      const isOnlyThisFile = writes.length === 1 && path === this.#path && !movedFrom;
+      const heading = isOnlyThisFile ? "" : element("h3", "path", movedFrom ? `${movedFrom} → ${path}` : path);
+      return movedFrom && !rev ? [heading] : [heading, compareStates(await statesOf(plan, write, signal))];
+    });
+    return (await Promise.all(parts)).flat();
+  }
+
+  // first has the elements for the first writes.
   async #ask(plan, first) {
-    const { writes, transactions, change, goalName, path } = plan;
+    const { writes, change, goalName, path } = plan;
     const reason = this.#reason;
-    const isOnlyThisFile = writes.length === 1 && writes[0].path === this.#path;
     const preview = element("div");
-    preview.append(...notesOf(plan).map(paragraph));
-    preview.append(...first.flatMap((states) => [isOnlyThisFile ? "" : element("h3", "path", states.path), compareStates(states)]));
-    if (writes.length > MOST) preview.append(element("p", "quiet", `And ${writes.length - MOST} more.`));
+    const more = showMore(writes.length, MOST, async (from) => more.before(...(await this.#describe(plan, from))));
+    preview.append(...notesOf(plan).map(paragraph), ...first, more);
     const question = change ? `Undo the change of ${goalName}?` : `Return ${path} to ${plan.to ? goalName : "its state before its first change"}?`;
 
     this.#answer.replaceChildren();
     this.#isBusy = true;
     if (await confirmAction({ question, details: [], preview, warnings: warningsOf(plan), action: nameAction(writes), reason })) {
       this.#say("Writing…");
-      const write = () => commit(transactions[0], reason).then(() => this.#finish());
-      this.#say(reason.addRemark(await (transactions.length > 1 ? this.#writeParts(plan, reason) : attempt(outcome(plan, []), write))));
+      this.#say(reason.addRemark(await this.#write(plan, reason)));
     }
     this.#isBusy = false;
   }
@@ -141,17 +153,21 @@ export class Undo {
     this.#reason = new Reason();
   }
 
-  // Writes several transactions, and shows how far they have come. Returns the sentences about the outcome.
-  async #writeParts(plan, reason) {
+  // Writes a plan, and shows how far several transactions have come. Returns the sentences about the outcome.
+  async #write(plan, reason) {
+    const { transactions, writes } = plan;
     let written = 0;
+    let changed = [];
     try {
-      const count = (n) => this.#say(`Writing… ${(written = n)} of ${files(plan.writes.length)}`);
-      const changed = await commitParts(plan.transactions, reason, count);
-      this.#finish();
-      return outcome(plan, changed);
+      const count = (n) => this.#say(`Writing… ${(written = n)} of ${files(writes.length)}`);
+      if (transactions.length > 1) changed = await commitParts(transactions, reason, count);
+      else await commit(transactions[0], reason);
     } catch (err) {
-      return `${explainUndo(err)} ${written} of ${files(plan.writes.length)} are known to be restored. ${toContinue(plan)}`;
+      if (transactions.length === 1) return explainWrite(err);
+      return `${explainUndo(err)} ${written} of ${files(writes.length)} are known to be restored. ${toContinue(plan)}`;
     }
+    this.#finish();
+    return outcome(plan, changed);
   }
 }
 
@@ -189,24 +205,39 @@ function warningsOf(plan) {
 }
 
 // The message after the writes. meanwhile has the paths of files that have changed during them.
-function outcome(plan, meanwhile) {
-  const sentence = visibleOutcome(plan, meanwhile);
-  return plan.mayHide ? `${sentence} ${MAY_HIDE}` : sentence;
+async function outcome(plan, meanwhile) {
+  const others = plan.isRollback ? await nameOtherDifferences(plan, new Set(meanwhile)) : "";
+  return [visibleOutcome(plan, meanwhile, others !== ""), others, plan.mayHide && MAY_HIDE].filter(Boolean).join(" ");
 }
 
-// Says what has become of the files that the user may read.
-function visibleOutcome({ path, to, change, goalName, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile) {
+// A plan guards only the files that it writes, so other files can change after the preview. Returns a sentence about those
+// which differ now and are not among the known ones, or "" if there are none.
+async function nameOtherDifferences(plan, known) {
+  try {
+    const paths = (await findDiffering(plan)).filter((path) => !known.has(path));
+    const more = paths.length > MOST_NAMED ? ` and ${paths.length - MOST_NAMED} more` : "";
+    return paths.length > 0 ? `Changed after the preview, and not restored: ${paths.slice(0, MOST_NAMED).join(", ")}${more}.` : "";
+  } catch (err) {
+    return `It is not known whether other files have changed after the preview. ${explainUndo(err)}`;
+  }
+}
+
+// Says what has become of the files that the user may read. With mayDiffer, other files may not be as they were.
+function visibleOutcome({ path, to, change, goalName, blocked, readOnly, changed = { count: 0, paths: [] } }, meanwhile, mayDiffer) {
   const when = to ? `at ${goalName}` : "before its first change";
   const left = { first: meanwhile[0] ?? changed.paths[0] ?? blocked.first ?? readOnly.first, count: meanwhile.length + changed.count + blocked.count + readOnly.count };
   const where = path === "/" ? "" : ` in ${path}`; // the command may have written elsewhere, too
   const except = left.count > 0 ? `, except for ${some(left)}` : "";
   if (change) return `The change of ${goalName} is undone${where}${except}.`;
-  return left.count > 0 ? `Not everything is as it was ${when}: ${some(left)} could not be restored.` : `This is again as it was ${when}.`;
+  if (left.count > 0) return `Not everything is as it was ${when}: ${some(left)} could not be restored.`;
+  return mayDiffer ? `The files of the preview are again as they were ${when}.` : `This is again as it was ${when}.`;
 }
 
 // What the transaction does, as in "Write 2 files, and delete 1".
 function nameAction(writes) {
   const deleted = writes.filter(({ op }) => op === "del").length;
-  if (deleted === writes.length) return `Delete ${files(deleted)}`;
-  return `Write ${files(writes.length - deleted)}${deleted ? `, and delete ${deleted}` : ""}`;
+  const moved = writes.filter(({ movedFrom }) => movedFrom).length;
+  const counts = [["Move", moved, " back"], ["Write", writes.length - moved - deleted, ""], ["Delete", deleted, ""]].filter(([, n]) => n > 0);
+  const parts = counts.map(([verb, n, end], i) => (i === 0 ? `${verb} ${files(n)}${end}` : `${verb.toLowerCase()} ${n}`));
+  return parts.length > 1 ? `${parts.slice(0, -1).join(", ")}, and ${parts.at(-1)}` : parts[0];
 }

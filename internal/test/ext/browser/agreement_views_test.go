@@ -89,7 +89,8 @@ func changeLines(after int64) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#changes > .log > li")].map((li) => {
 	  const part = (name) => li.querySelector(":scope > ." + name)?.textContent ?? "";
 	  const files = /^(at least )?[\d,]+(?= file)/.exec(part("summary"))?.[0].replace(",", "") ?? part("summary").split(", ").length;
-	  return [part("rev"), part("by").slice("by ".length), part("kind"), files, part("reason")];
+	  const movesBack = part("kind") === "undo" && / files? from /.test(part("summary")); // doozer counts both paths
+	  return [part("rev"), part("by").slice("by ".length), part("kind"), movesBack ? 2 * files : files, part("reason")];
 	}).filter(([rev]) => rev > %d).map((row) => row.join(" | ")).join("\n")`, after)
 }
 

@@ -34,6 +34,9 @@ func TestBrowserListsClients(t *testing.T) {
 	b.press("user")
 	b.press("watches")
 	b.until(texts(`#clients td[data-name=Watches]`), []any{"9", "0"})
+	b.do(chromedp.Reload())
+	b.until(texts(`#clients [aria-pressed=true]`), []any{"user", "watches"})
+	b.until(texts(`#clients td[data-name=Watches]`), []any{"9", "0"})
 
 	b.do(chromedp.EmulateViewport(390, 844))
 	b.until(`[...document.querySelectorAll("html, #clients")].every((el) => el.scrollWidth <= el.clientWidth)`, true)

@@ -137,6 +137,7 @@ func TestBrowserShowsCluster(t *testing.T) {
 	})
 	p.node.hears(0, 7000)
 	b.until(summary+`.slice(0, 5)`, "down:")
+	b.until(nodeRows+"[0]", "0 member runs, but the cluster is down A 0")
 	b.assertClean(p.url)
 }
 
@@ -151,6 +152,17 @@ func TestBrowserShowsBanner(t *testing.T) {
 	b.until(text("#banner"), "well: the cluster works.")
 	b.until(green, "green")
 	b.until(text("#node"), "a:8046 (A)")
+
+	// Two members have no fault, but the banner is not green.
+	const tone = `getComputedStyle(document.querySelector("#banner")).borderLeftColor`
+	ofThree := b.eval(tone)
+	p.del("/ctl/cal/2")
+	p.node.hears(0, 3)
+	b.until(text("#banner"),
+		"well, but one more failure would stop writes: the cluster has only 2 members, and fault tolerance needs 3.")
+	assert.NotEqual(t, ofThree, b.eval(tone))
+	b.endStep("two-members")
+	p.set("/ctl/cal/2", "C")
 
 	p.node.hears(0, 7000, 7000)
 	for _, view := range []string{"#/", "#changes", "#services", "#cluster"} {
@@ -172,6 +184,7 @@ func TestBrowserFoldsBannerOnPhone(t *testing.T) {
 	b.do(chromedp.EmulateViewport(390, 800))
 	b.until(summary, wellWords)
 	b.until(hasButton, false)
+	b.until(bannerIsCut, false)
 
 	p.node.slows(9140)
 	b.until(bannerIsCut, true)

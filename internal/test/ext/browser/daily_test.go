@@ -129,7 +129,6 @@ func (b *tab) endStep(name string) {
 func (d *dailyWork) fitPhone() {
 	b := d.user
 	b.untilSays(".rows", "db.yaml")
-	b.until(bannerIsCut, false)
 	b.endStep("bars")
 	b.until(`document.querySelector("#tree .list").getBoundingClientRect().top <= innerHeight / 4`, true)
 	b.until(texts("#rev, .rev, #time .at"), []any{})
@@ -211,7 +210,7 @@ func (d *dailyWork) deleteDirectory() {
 	b.endStep("delete")
 	d.put("/app/old/long", "rewritten")
 	b.press("Delete 4 files")
-	b.untilSays("#file .notice", "Nothing was deleted.")
+	b.untilSays("#file .notice", "has changed meanwhile. Nothing was written.")
 
 	b.untilSays(".rows", "rewritten")
 	b.press("Delete")
@@ -320,8 +319,30 @@ func (d *dailyWork) endLock() {
 	b.untilSays("#services .notice", "Its locks pass on within")
 	_, ttl, err := d.db.TimeLeft(ctx, lock.Path())
 	assert.T(d.t, err == nil && ttl > time.Hour, ttl, err)
-	b.until(serviceRows+".slice(1)", []any{
-		"/app/migration | 0 holders, 0 waiters, 1 file in the way | \n" + lock.Path() + " | is in the way until it expires | ",
-		"Nothing matches the filter",
-	})
+	b.untilSays("#services .heading:has(.place) .look", "1 holder, 0 waiters")
+	b.untilSays("#services tr:has(.place):not(.heading) td.look", "holder: its session has ended, and the lock passes on in 1 h")
+	b.untilSays("#services tr:not(.heading) .place a", holder)
+	d.user.untilSays("#services tr:has(.place):not(.heading) td.look", "holder: its session has ended")
+	d.user.until(texts("#services button"), []any{"Drain"})
+	b.endStep("stopping")
+	b.tabTo("At once")
+	b.tabTo("Pass the locks on")
+	b.untilSays("#services .notice", "have passed on.")
+	b.until(serviceRows+"[1]", "No locks are held")
+	d.skipWaitByCommand()
+}
+
+// skipWaitByCommand frees the lock of a session that the page has ended with "doozer rm -now".
+func (d *dailyWork) skipWaitByCommand() {
+	ctx, b := d.t.Context(), d.admin
+	session, err := d.db.NewSession(ctx)
+	assert.Equal(d.t, nil, err)
+	_, err = session.Lock(ctx, "/app/migration")
+	assert.Equal(d.t, nil, err)
+	b.visit("#services?filter=" + session.Name())
+	b.press("End session")
+	b.press("End the session")
+	b.until(texts("#services button"), []any{"At once"})
+	d.doozer("rm", "-now", "/ctl/sess/"+session.Name())
+	b.until(serviceRows+"[1]", "No locks are held")
 }

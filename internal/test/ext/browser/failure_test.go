@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights/access"
@@ -21,14 +22,11 @@ import (
 // Each view names the kind of a failure, passes no old state off as the present one, and returns by itself.
 func TestBrowserTellsWhyViewsAreMissing(t *testing.T) {
 	t.Parallel()
-	for _, v := range []struct {
-		hash, id, content string
-		keepsOld          bool
-	}{
-		{"#/a", "#file", "#file .body .text", true},
-		{"#changes", "#changes", "#changes .name", true},
-		{"#cluster", "#members", "#members .of-node", true},
-		{"#clients", "#clients", "#clients td.address", false},
+	for _, v := range []struct{ hash, id, content string }{
+		{"#/a", "#file", "#file .body .text"},
+		{"#changes", "#changes", "#changes .name"},
+		{"#cluster", "#members", "#members .of-node"},
+		{"#clients", "#clients", "#clients td.address"},
 	} {
 		t.Run(v.id[1:], func(t *testing.T) {
 			t.Parallel()
@@ -55,8 +53,8 @@ func TestBrowserTellsWhyViewsAreMissing(t *testing.T) {
 			refuse(http.StatusBadGateway, "a proxy's page")
 			w.set("/a", "2")
 			b.untilSays(problem, "This node does not answer.")
-			b.until(text(problem)+`.includes("the last state that it could read")`, v.keepsOld)
-			b.until(hasContent, v.keepsOld)
+			b.until(text(problem)+`.includes("the last state that it could read")`, true)
+			b.until(hasContent, true)
 			b.until(texts("#file > :not(header) button"), []any{})
 			b.endStep("down-" + v.id[1:])
 
@@ -176,6 +174,7 @@ func TestBrowserFollowsPermissions(t *testing.T) {
 func TestBrowserReturnsAfterOutage(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
+	first := s.put("/a", "first")
 	s.put("/a", "before")
 	assert.Equal(t, nil, s.c.Stop(t.Context()))
 	assert.Equal(t, nil, s.c.Start(0))
@@ -198,6 +197,48 @@ func TestBrowserReturnsAfterOutage(t *testing.T) {
 	b.resize(1280, 720)
 	b.slideTo(0)
 	b.until(text("#file .facts"), "There was no file here at that time.")
+
+	// The slider's keys cross the restart in both directions.
+	b.press("Back to now")
+	s.put("/a", "after")
+	b.until(text("#file .body .text"), "after")
+	for _, hash := range []string{"#/a?filter=/A", "#/a"} {
+		b.visit(hash)
+		b.stepUntil(kb.ArrowLeft, "first")
+		b.stepUntil(kb.ArrowRight, "after")
+	}
+
+	// An undo names the time and the author of a change from before the restart.
+	b.until(fmt.Sprintf(`import("./static/log.js").then((log) => log.changeAt(%d)).then(({ time, by }) => time > "" && by.split("@")[0])`, first), "deploy")
+}
+
+// stepUntil presses a key on the time slider until the file in the panel has a value. Each press has to reach another
+// revision.
+func (b *tab) stepUntil(key, value string) {
+	b.t.Helper()
+	const isIdle = `document.querySelector("#time .moment").ariaBusy !== "true" && document.querySelector("#file .body").hasChildNodes()`
+	for b.until(isIdle, true); b.eval(text("#file .body .text")) != value; b.until(isIdle, true) {
+		before := b.eval("location.hash")
+		b.do(chromedp.Focus(chromedp.CSS("#time .slider")), chromedp.KeyEvent(key))
+		b.until(fmt.Sprintf("location.hash !== %q", before), true)
+	}
+}
+
+// A node without a tree cannot check a user's secret. Its page says what "doozer status" tells that user.
+func TestBrowserTellsUserThatNodeWaits(t *testing.T) {
+	t.Parallel()
+	secrets, err := access.New("rw", "ro")
+	assert.Equal(t, nil, err)
+	waiting, l := web.NewWaiting("a:8046", web.Config{Secrets: secrets}), httptest.NewUnstartedServer(nil).Listener
+	go waiting.Serve(t.Context(), l)
+	t.Cleanup(func() { _ = waiting.Shutdown(t.Context()) }) // the context has ended, so this closes the connections
+	b := browse(t, "http://ann:her-secret@"+l.Addr().String()+"/")
+	for _, part := range []string{
+		"down: no clients are served yet: this node waits for its cluster: see its log",
+		"Start or repair what is missing, and restart no node that runs.", "doozer help doc/recover.md#nodes-wait",
+	} {
+		b.untilSays("pre", part)
+	}
 }
 
 // The secret that only reads gets no buttons that write. The view Clients offers the way to another login.

@@ -10,6 +10,10 @@ import (
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/past"
+	"github.com/ha/doozer/internal/past/pasttest"
+	"github.com/ha/doozer/store"
+	"github.com/ha/doozer/web"
 )
 
 // wrappedCells lists the owners and dates that take more than one line.
@@ -47,7 +51,9 @@ func (d *dailyWork) findGoneInstances() {
 	d.registerFor("billing/a", "10.0.3.7:8443", "<b>java[812]@pay-1", time.Second)
 	d.registerFor("shop/new", `{"host":"10.0.12.117:8080","weight":2,"tags":["eu"]}`, owner, time.Hour)
 	d.registerFor("shop/consul", `{"Name":"shop","Address":"10.0.12.118","Port":8080}`, owner, time.Hour)
-	for i := range 11 {
+	d.registerFor("shop/crashed", "10.0.12.4:8080", "shop", time.Second)
+	d.admin.untilSays(".departed.others td.instance", "shop/crashed")
+	for i := range 12 {
 		old, err := d.db.Register(d.t.Context(), "/services/shop", fmt.Sprint("old-", i), []byte("10.0.12.5:8080"))
 		assert.Equal(d.t, nil, err)
 		assert.Equal(d.t, nil, old.Close(d.t.Context()))
@@ -58,9 +64,9 @@ func (d *dailyWork) findGoneInstances() {
 			[]any{"billing/a", "expired: its session was not renewed", "10.0.3.7:8443", "<b>java[812]@pay-1"})
 		b.until(text("#services h2"), "Gone from services that are down 1")
 		b.untilSays(".departed.down td.since", "20")
-		b.until(text(".departed.others td.instance"), "shop/old-10")
+		b.until(text(".departed.others td.instance"), "shop/old-11")
 		b.untilSays(".departed.others td.look", "unregistered: its session was closed by ")
-		b.untilSays(".departed .shortfall", "omits 1 instance that left earlier.")
+		b.untilSays(".departed .shortfall", "omits 3 instances that left earlier.")
 		b.untilSays(".departed .shortfall", "history is shorter than a day")
 		b.untilSays("#services", `needs the address in the key "host"`)
 		b.until(`[...document.querySelectorAll(".departed")].map((el) => getComputedStyle(el).opacity)`, []any{"1", "1"})
@@ -71,9 +77,28 @@ func (d *dailyWork) findGoneInstances() {
 	b.until(wrappedCells, []any{})
 
 	b.visit("#services?filter=expired")
-	b.until(texts("#services td.instance"), []any{"billing/a"})
+	b.until(texts("#services td.instance"), []any{"billing/a", "shop/crashed"})
 	d.registerFor("billing/a", "10.0.3.7:8443", owner, time.Hour)
-	b.until(texts("#services td.instance"), []any{})
+	b.until(texts("#services td.instance"), []any{"shop/crashed"})
+
+	// The filter also finds an instance for which the list has no room.
+	b.visit("#services?filter=SHOP/old-0")
+	b.until(texts("#services td.instance"), []any{"shop/old-0"})
+}
+
+// The output of the last check of an instance that is gone counts as a value.
+func TestBrowserHidesOutputOfCheck(t *testing.T) {
+	t.Parallel()
+	n, now := pasttest.NewNode(t, 100), time.Now()
+	const crashed = ctl.Unhealthy + "/services/web/crashed"
+	n.Set(now, crashed, "password=hunter2 is refused")
+	n.Set(now, ctl.Links+crashed, "S")
+	n.Set(now, ctl.Sessions+"/S", "1766370000000000000")
+	n.Commit(now, store.Step{Kind: store.Del, Path: crashed, Rev: store.Clobber})
+	b := browse(t, start(t, web.Config{Store: n.Store, Past: past.New(n.Store, n)})+"/#services")
+	b.untilSays(".departed td.look", "; last failed check: password=hunter2 is refused")
+	b.press("Hide values")
+	b.until(`document.querySelector(".departed td.look").innerText.split("; ")[1].trim()`, "last failed check:")
 }
 
 // undoInChanges checks that a registration has no button, and that a restricted user learns that an

@@ -175,6 +175,7 @@ func TestBrowserTellsWhyServicesAreMissing(t *testing.T) {
 	fault.Store(nil)
 	b.untilSays("#services .asof", "This node has lost quorum")
 	b.until(texts(headings)+"[2]", "Sessions 2")
+	b.until(texts("#services button"), []any{})
 	w.Sick.Store(false)
 	b.until(isOutdated, false)
 	b.until(texts("#services button"), []any{"End session"})

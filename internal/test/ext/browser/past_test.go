@@ -64,7 +64,7 @@ func TestBrowserRestoresTTL(t *testing.T) {
 	b.untilSays(".confirm .warning", "It loses its TTL")
 	w.set(path, "meanwhile")
 	b.press("Restore the file")
-	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
+	b.until(text("#file .notice"), path+" has changed meanwhile. Nothing was written.")
 	assert.Equal(t, "6 meanwhile", w.value(path))
 }
 

@@ -11,13 +11,17 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/web"
 )
 
-const reasonField = ".reason-field input"
+const (
+	reasonField = ".reason-field input"
+	reasonText  = `document.querySelector(".reason-field input").value`
+)
 
 // giveReason fills in the field for the reason at once, as a paste does.
 func (b *tab) giveReason(reason string) {
@@ -81,6 +85,46 @@ func TestBrowserGivesReasons(t *testing.T) {
 	b.do(chromedp.EmulateViewport(390, 720))
 	b.endStep("commands")
 	b.assertClean(url)
+}
+
+// Enter in the field for the reason confirms. After a conflict, which names its file, the reason is still there.
+func TestBrowserKeepsReasonAfterConflict(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set(ctl.Format, "1")
+	w.set("/d/a", "one")
+	w.set("/d/b", "one")
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d/a")
+	b.resize(1280, 720)
+	enter := func() { b.do(chromedp.Focus(chromedp.CSS(reasonField)), chromedp.KeyEvent(kb.Enter)) }
+
+	b.press("Edit")
+	b.typed(field, "two")
+	b.typed(reasonField, "edited\r")
+	b.until(texts(".history .reason"), []any{"edited"})
+	b.press("Copy")
+	b.typed(".confirm input", "c")
+	b.typed(reasonField, "copied\r") // shows the preview
+	b.untilSays(".confirm .buttons", "Copy 1 file")
+	enter()
+	b.until(text("#file .notice"), "Copied 1 file from /d/a.")
+
+	for _, c := range []struct{ path, changed, body, done string }{
+		{"/d/a", "/d/a", "meanwhile", "The file was deleted. Its history is kept."},
+		{"/d", "/d/b", "2 entries", "Deleted 2 files."},
+	} {
+		b.visit("#" + c.path)
+		b.press("Delete")
+		b.giveReason("retired")
+		w.set(c.changed, "meanwhile")
+		enter()
+		b.until(text("#file .notice"), c.changed+" has changed meanwhile. Nothing was written.")
+		b.untilSays("#file .body", c.body)
+		b.press("Delete")
+		b.until(reasonText, "retired")
+		enter()
+		b.until(text("#file .notice"), c.done)
+	}
 }
 
 // The page refuses a long reason while the user can shorten it, and says if one was lost.

@@ -3,15 +3,19 @@ package browser
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/internal/api"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/origin"
 	"github.com/ha/doozer/internal/meta/services"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 	"github.com/ha/doozer/web"
 )
@@ -22,6 +26,9 @@ const serviceRows = `[...document.querySelectorAll("#services > h2")].map((h2) =
   const rows = [...h2.nextSibling.querySelectorAll("tbody tr")].map((tr) => [...tr.cells].filter((td) => !td.matches(".token, .since, .age, .action, .routing, .tags")).map((td) => td.textContent).join(" | "));
   return rows.length ? rows.join("\n") : h2.nextSibling.nextSibling.textContent.split(".")[0];
 })`
+
+// instanceHealth selects the cells with the states of instances.
+const instanceHealth = "#services > .scroll tr:not(.heading) td.look"
 
 // setChecked writes a file as a registration with a health check does.
 func (w *writer) setChecked(path, value, unlisted string) {
@@ -129,6 +136,58 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.assertClean(p.url)
 }
 
+// The focus stays with its instance while the rows change their order.
+func TestBrowserKeepsFocusOnInstance(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	p.set(ctl.Sessions+"/S", "1766370000000000000")
+	for _, name := range []string{"a", "b", "c"} {
+		p.set("/services/web/"+name, name+":80")
+		p.set(ctl.Links+"/services/web/"+name, "S")
+	}
+	b := browse(t, p.url+"/#services")
+	b.until(texts("#services td.instance"), []any{"web", "a", "b", "c"})
+	b.eval(`document.querySelectorAll("#services td button")[1].focus()`)
+
+	p.set("/services/web/c", "no address")
+	b.until(texts("#services td.instance"), []any{"web", "c", "a", "b"})
+	p.set(ctl.Unhealthy+"/services/web/b", "the check fails")
+	p.set(ctl.Links+ctl.Unhealthy+"/services/web/b", "S")
+	p.del("/services/web/b")
+	b.until(texts("#services td.instance")+".slice(0, 4)", []any{"web", "b", "c", "a"})
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.until(text(".confirm h2"), "Take /services/web/b out of rotation?")
+}
+
+// Long host names wrap at each width, so that all columns and buttons stay in sight.
+func TestBrowserWrapsLongHostNames(t *testing.T) {
+	t.Parallel()
+	const host = "shop-prod-blue-17.eu-central-1.compute.example.com"
+	p := startClusterPage(t)
+	p.set(ctl.Format, "1")
+	p.set(ctl.Sessions+"/S", "1766370000000000000 gunicorn[471123]@"+host)
+	p.apply(store.EncodeStep(&store.Step{
+		Kind: store.Set, Path: "/services/shop/" + host, Rev: store.Clobber,
+		Value:  []byte(`{"host":"` + host + `:8080","weight":2,"tags":["eu","canary"]}`),
+		Fields: (&origin.Origin{Time: time.Now()}).AppendFields(nil),
+	}))
+	p.set(ctl.Links+"/services/shop/"+host, "S")
+	p.set("/leader/S-1", host+":8080")
+	p.set(ctl.Links+"/leader/S-1", "S")
+	p.set("/ctl/node/A/addr", host+":8046")
+	p.set("/ctl/node/A/hostname", host)
+	b := browse(t, p.url+"/#services")
+	for view, cell := range map[string]string{"#services": "#services td.address .stored", "#cluster": "#members td.address"} {
+		b.visit(view)
+		b.untilSays(cell, host)
+		for _, width := range []int64{390, 1024, 1280} {
+			b.resize(width, 720)
+			b.endStep("host-" + view[1:])
+			b.until(`[...document.querySelectorAll("html, .scroll")].filter((el) => el.scrollWidth > el.clientWidth).map(() => innerWidth)`, []any{})
+		}
+	}
+}
+
 // Behind a balancer, the list can come from a node that lacks the change which the stream has shown.
 func TestBrowserAsksAgainForStaleServices(t *testing.T) {
 	t.Parallel()
@@ -162,10 +221,13 @@ func (d *dailyWork) drainInstances() {
 	b.press("Drain the instance")
 	b.untilSays("#services .outcome", "/services/db/1 is drained.")
 	user, _, _ := strings.Cut(d.User.Secret, ":")
-	b.untilSays("#services .look .stored", "new <b>disk (by "+user)
-	b.untilSays("#services .look .stored", ", until 20")
+	b.untilSays(instanceHealth, "new <b>disk (by "+user)
+	b.untilSays(instanceHealth, ", until 20")
 	b.until(texts("#services button"), []any{"Undrain", "Drain"})
 	b.until(focused, "/services/db/1 is drained.")
+	b.press("Hide values")
+	b.until(`["new <b>disk", "10.0.0.2"].map((part) => document.querySelector("#services").innerText.includes(part))`, []any{true, false})
+	b.press("Hide values")
 	b.endStep("drained")
 	d.doozer("undrain", "-host", "10.0.0.2") // leaves the mark, since the page has drained the instance by name
 	listing := d.doozer("services", "db/1")
@@ -190,8 +252,8 @@ func (d *dailyWork) drainInstances() {
 	b.press("Drain")
 	b.typed(".confirm input", "cache")
 	b.press("Drain the instance")
-	b.untilSays("#services .look .stored", "cache (by "+user)
-	b.untilSays("#services .look .stored", "; kernel (by ")
+	b.untilSays(instanceHealth, "cache (by "+user)
+	b.untilSays(instanceHealth, "; kernel (by ")
 	b.until(texts("#services button"), []any{"Undrain", "Undrain"})
 	b.press("Undrain")
 	b.press("Undrain the instance")
@@ -236,13 +298,14 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 	b.press("Drain")
 	b.untilSays(".confirm .warning", "This is the last instance of web")
 	b.untilDialogFits("last")
+	b.giveReason("new disk")
 	long := strings.Repeat("a long reason, ", 52) + "the end"
 	d.doozer("drain", "-f", "-m", long, "-host", "10.0.0.1")
 	b.press("Drain the last instance")
 	b.until(text(outcome), "/services/web/a has changed meanwhile. Nothing was written.")
 
 	b.visit("#services")
-	b.untilSays("#services .look .stored", long)
+	b.untilSays(instanceHealth, long)
 	b.press("Undrain")
 	b.untilSays(".confirm .preview", "The drain of the host 10.0.0.1 ends: "+long)
 	b.untilDialogFits("undrain")
@@ -253,15 +316,16 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 	assert.T(t, strings.Contains(listing, "by name") && strings.Contains(listing, "a long reason"), listing)
 
 	// A drain expires without a write, because its mark has a longer one.
-	b.untilSays("#services .look .stored", "by name")
+	b.untilSays(instanceHealth, "by name")
 	d.doozer("drain", "-f", "-m", "brief", "-ttl", "3", "web/a")
 	b.until(texts("#services button"), []any{"Drain", "Undrain"})
-	b.until(text("#services .look .stored")+`.includes("brief")`, false)
+	b.until(text(instanceHealth)+`.includes("brief")`, false)
 
 	d.doozer("undrain", "-host", "10.0.0.1")
 	b.until(texts("#services button"), []any{"Drain"})
 	b.untilSays("#services .counts", "1 with no check")
 	b.press("Drain")
+	b.until(reasonText, "new disk") // from the attempt that has failed
 	b.press("Drain the last instance")
 	b.until(text(outcome), "/services/web/a is drained.")
 	d.doozer("undrain", "web/a")
@@ -273,7 +337,8 @@ func TestBrowserChangesOnlyTheShownDrains(t *testing.T) {
 	b.until(texts("#services tr"), []any{})
 }
 
-// Without quorum, an action shows that it is under way, and then names the cause of its failure.
+// Without quorum, an action shows that it is under way, and then names its subject and the cause of its failure.
+// That message ends with the outage.
 func TestBrowserActsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	w := newWriter(t)
@@ -281,17 +346,17 @@ func TestBrowserActsWithoutQuorum(t *testing.T) {
 	w.enqueue("/locks/db", "A")
 	w.set("/services/web/a", "h:1")
 	w.set(ctl.Links+"/services/web/a", "A")
-	node := stalled{cutOff{lone{w}}, make(chan error)}
+	node := stalled{cutOff{lone{w}}, make(chan error), new(atomic.Bool)}
 	b := browse(t, start(t, web.Config{Store: w.Store, Node: node})+"/#services")
 	b.until("document.body.dataset.health", "down")
 
 	const cause = "This node has no quorum: it cannot reach a majority of the members."
 	for _, c := range []struct {
-		button, action, line, progress string
-		err                            error
+		button, action, line, progress, subject string
+		err                                     error
 	}{
-		{"Drain", "Drain the last instance", "#services .outcome", "Draining /services/web/a…", api.ErrReadonly},
-		{"End session", "End the session", "#services .notice", "Ending the session of job[A]@host…", api.ErrNoQuorum},
+		{"Drain", "Drain the last instance", "#services .outcome", "Draining /services/web/a…", "/services/web/a", api.ErrReadonly},
+		{"End session", "End the session", "#services .notice", "Ending the session of job[A]@host…", "job[A]@host", api.ErrNoQuorum},
 	} {
 		b.press(c.button)
 		b.until(texts(".confirm .warning")+".at(-1)", cause)
@@ -299,14 +364,26 @@ func TestBrowserActsWithoutQuorum(t *testing.T) {
 		b.press(c.action)
 		b.until(text(c.line), c.progress)
 		node.results <- c.err
-		b.until(text(c.line), cause+" Nothing was written.")
+		b.until(text(c.line), c.subject+": "+cause+" Nothing was written.")
 	}
+
+	node.hasRecovered.Store(true)
+	b.until(texts("#services :is(.outcome, .notice)")+`.join("")`, "")
+	b.until("document.body.dataset.health", "well")
 }
 
 // stalled is a node without quorum, whose linearizable reads wait for their result.
 type stalled struct {
 	cutOff
-	results chan error
+	results      chan error
+	hasRecovered *atomic.Bool // its status has quorum again
+}
+
+func (n stalled) Status(ctx context.Context) (*proto.Status, error) {
+	if n.hasRecovered.Load() {
+		return n.lone.Status(ctx)
+	}
+	return n.cutOff.Status(ctx)
 }
 
 func (n stalled) Sync(ctx context.Context) error {

@@ -69,7 +69,7 @@ func TestBrowserCopiesAndMoves(t *testing.T) {
 	b.until(undated("#file .undo p")+`.split(". ")[0]`, "The change of revision 14 moved files here")
 	b.endStep("moved")
 	b.press("Move the files back")
-	b.press("Write 2 files, and delete 2")
+	b.press("Move 2 files back")
 	b.untilSays("#file .notice", "is undone.")
 	assert.Equal(t, "15 hotfix, 0 ", w.value("/app/prod/db")+", "+w.value("/app/live/db"))
 
@@ -140,6 +140,25 @@ func TestBrowserWarnsOfExpiry(t *testing.T) {
 	b.until(text(".confirm .danger"), "Write 1 file") // the step for the TTL is no file
 }
 
+// A preview has a button for the differences that it does not show at first.
+func TestBrowserPreviewsAllDifferences(t *testing.T) {
+	t.Parallel()
+	w := newWriter(t)
+	w.set("/ctl/format", "1")
+	for i := range 30 {
+		w.set(fmt.Sprint("/staging/", i), "new")
+		w.set(fmt.Sprint("/prod/", i), "old")
+	}
+	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/staging")
+	b.resize(1280, 720)
+	b.press("Copy")
+	b.typed(".confirm input", "/prod\r")
+	b.untilSays(".confirm .more", "And 10 more differences.")
+	b.press("Show more")
+	b.until(texts(".confirm .diff")+".length", 30.0)
+	b.until(text(".confirm .more"), "")
+}
+
 // upload chooses a file, whose content is an expression.
 func (b *tab) upload(name, content string) {
 	b.t.Helper()
@@ -162,7 +181,7 @@ func TestBrowserUploads(t *testing.T) {
 	b.untilDialogFits("upload")
 	w.set("/app/a.json", "[]")
 	b.press("Upload anyway")
-	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
+	b.until(text("#file .notice"), "/app/a.json has changed meanwhile. Nothing was written.")
 
 	b.visit("#/app")
 	b.upload("large", fmt.Sprintf("new Uint8Array(%d)", store.MaxValue+1))

@@ -375,6 +375,8 @@ func TestBrowserCountsOnlyFilesOfUsers(t *testing.T) {
 	w.set("/ctlx/a", "")
 	w.set("/ctl/sess/name", "1")
 	b.until(text("#count"), "2 files")
+	b.visit("#/?filter=/ctl*/**a*")
+	b.until(note, "1 of 2, and 5 in /ctl")
 	w.del("/ctl/sess/name")
 	w.del("/message")
 	b.until(text("#rev"), fmt.Sprint("rev ", w.View().Applied()))

@@ -59,7 +59,7 @@ func TestBrowserUndoes(t *testing.T) {
 	b.until(`document.querySelectorAll("img").length`, 0.0)
 	w.set("/d/text", "meanwhile")
 	b.press("Write 2 files, and delete 1")
-	b.until(text("#file .notice"), "The file has changed meanwhile. Nothing was written.")
+	b.until(text("#file .notice"), "/d/text has changed meanwhile. Nothing was written.")
 	assert.Equal(t, "9 meanwhile", w.value("/d/text"))
 	b.press("Undo all later changes")
 	b.press("Write 2 files, and delete 1")
@@ -71,6 +71,17 @@ func TestBrowserUndoes(t *testing.T) {
 
 	b.press("Undo all later changes")
 	b.until(text(undoAnswer), "The files are as they were. There is nothing to write.")
+
+	// The plan guards only its own files, so the outcome names the others that have changed.
+	w.set("/d/new/file", "x")
+	b.press("Undo all later changes")
+	b.untilSays(".confirm .buttons", "Delete 1 file")
+	w.set("/d/text", "meanwhile")
+	w.del("/d/binary")
+	b.press("Delete 1 file")
+	b.until(text("#file .notice"), "The files of the preview are again as they were at revision 4. "+
+		"Changed after the preview, and not restored: /d/binary, /d/text.")
+
 	b.visit("#/ctl/format")
 	b.until(text("#file .facts"), "revision 1, 1 B")
 	b.until(`[...document.querySelectorAll("#file button")].some((el) => el.offsetParent && /^(Undo|Bring)/.test(el.textContent))`,
@@ -99,6 +110,9 @@ func TestBrowserUndoesInParts(t *testing.T) {
 	b.press("Undo all later changes")
 	b.until(`document.querySelector(".confirm .warning")?.textContent.split(":")[0]`, "This is not one transaction, but 3")
 	b.untilDialogFits("undo-parts")
+	b.press("Show more")
+	b.until(texts(".confirm h3")+".length", 100.0)
+	b.untilSays(".confirm .more", fmt.Sprintf("And %d more differences.", n-100))
 	w.set("/d/7", "meanwhile")
 	b.giveReason("bad push")
 	b.press(fmt.Sprintf("Write %d files", n))
@@ -142,8 +156,8 @@ func TestBrowserKeepsValuesThatCannotMoveBack(t *testing.T) {
 	b.untilSays(".warnings", "This is not one transaction")
 	w.set("/d/from/b", "taken")
 	w.set("/d/from/large", "taken")
-	b.press("Write 4 files, and delete 2")
-	b.untilSays("#file .notice", "except for /d/from/b and 3 more")
+	b.press("Move 2 files back, and write 2")
+	b.untilSays("#file .notice", "except for /d/from/b and 2 more")
 	for name, dir := range map[string]string{"a": "/d/from/", "b": "/d/to/", "large": "/d/to/"} {
 		value, _ := w.View().Get(dir + name)
 		assert.T(t, string(value) == values[name], dir+name)

@@ -25,6 +25,7 @@ type instanceCases struct {
 		Value, Hex, Error, Address, Host string
 		Port, Priority, Weight           int
 		Tags                             []string
+		Meta                             map[string]string
 	}
 	Services []struct {
 		Case             string
@@ -82,7 +83,7 @@ func TestInstanceValues(t *testing.T) {
 			}
 			want = append(want, Instance{
 				Name: name, Address: in.Address, Host: in.Host, Port: in.Port,
-				Priority: in.Priority, Weight: in.Weight, Tags: in.Tags, Value: value, Rev: rev,
+				Priority: in.Priority, Weight: in.Weight, Tags: in.Tags, Meta: in.Meta, Value: value, Rev: rev,
 			})
 		}
 		require.Value(following.mirror.Await(t.Context(), rev))(t)

@@ -55,6 +55,7 @@ def check_values(db: doozer.Client) -> None:
         got, fields = found[str(i)], ("address", "host", "port", "priority", "weight")
         assert [getattr(got, field) for field in fields] == [case[field] for field in fields], (case, got)
         assert (list(got.tags), got.value, got.rev, warnings) == (case["tags"], values[i], revs[i], []), (case, got)
+        assert (got.meta, got.warning) == (case.get("meta", {}), False), (case, got)
 
 
 def check_standbys(db: doozer.Client) -> None:

@@ -11,7 +11,9 @@ export interface Instance extends Endpoint {
    * another with the same priority has more.
    */
   readonly standby: boolean;
-  /** The raw value that the instance has registered. If it is JSON, it can have further keys. */
+  /** True while the instance's health check warns. It gets requests as usual. */
+  readonly warning: boolean;
+  /** The raw value that the instance has registered. */
   readonly value: Uint8Array;
   /** The revision of the instance's file. */
   readonly rev: number;
@@ -46,9 +48,10 @@ export class Catalog {
       if (old?.text !== now.text) console.warn(`doozer: the instances of ${this.dir} leave ${path} out: ${fields.unusable}`);
       return;
     }
-    const { address, host, port, priority, weight, tags = [], rank, share } = fields;
+    const { address, host, port, priority, weight, tags = [], meta = {}, warning = false, rank, share } = fields;
     const standby = rank > this.activeRank;
-    this.sorted.splice(at, 0, Object.freeze({ name, address, host, port, priority, weight, tags: Object.freeze(tags), standby, value: now.value, rev: now.rev }));
+    const { value, rev } = now;
+    this.sorted.splice(at, 0, Object.freeze({ name, address, host, port, priority, weight, tags: Object.freeze(tags), meta: Object.freeze(meta), standby, warning, value, rev }));
     this.rankings.splice(at, 0, { rank, share });
     this.countRank(rank, 1);
   }

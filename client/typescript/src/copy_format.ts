@@ -113,9 +113,10 @@ const isRev = (rev: unknown): rev is number => Number.isSafeInteger(rev) && (rev
 
 /** Reports whether the key `instance` of a file is complete. Otherwise a discovery reads the file's value. */
 function isInstanceFields(told: unknown): told is InstanceFields {
-  const { unusable, address, host, port, priority, weight, rank, share, tags = [] }: Fields = Object(told);
+  const { unusable, address, host, port, priority, weight, rank, share, tags = [], meta = {} }: Fields = Object(told);
   if (unusable !== undefined) return typeof unusable === "string";
-  return [port, priority, weight, rank, share].every(Number.isInteger) && Array.isArray(tags) && [address, host, ...tags].every((text) => typeof text === "string");
+  if (!Array.isArray(tags) || !meta || typeof meta !== "object") return false;
+  return [port, priority, weight, rank, share].every(Number.isInteger) && [address, host, ...tags, ...Object.values(meta)].every((text) => typeof text === "string");
 }
 
 function decodeFile({ path, rev, value, base64, instance }: Fields, source: Source): InstanceFile {

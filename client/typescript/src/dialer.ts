@@ -1,5 +1,5 @@
 // Opens TCP and TLS connections in Node.js.
-import type { Names } from "./names.js";
+import { isAddress, type Names } from "./names.js";
 import { after, sleepInBackground, within } from "./time.js";
 import { connectTime, longestAttempt } from "./timeouts.js";
 
@@ -9,6 +9,7 @@ export class NotSent extends Error {}
 /** The part of the module node:tls that the client uses, or of node:net for connections without TLS. */
 export interface Tls {
   createSecureContext?(options: object): object;
+  checkServerIdentity?(name: string, certificate: unknown): Error | undefined;
   connect(options: object): Socket;
 }
 
@@ -22,6 +23,8 @@ export interface Credentials {
   cert?: string | undefined;
   /** The private key of `cert`. */
   key?: string | undefined;
+  /** The name or IP address that the server's certificate must have. By default, it is the host. */
+  serverName?: string | undefined;
 }
 
 /** The part of a `TLSSocket` of Node.js that the client uses. */
@@ -128,13 +131,20 @@ export class Dialer {
     return undefined;
   }
 
+  /** Returns the options of `tls.connect` for `Credentials.serverName`. TLS forbids an IP address as the name in a handshake. */
+  private otherIdentity(): object {
+    const name = this.credentials.serverName?.replace(/\.$/, "");
+    if (!name) return {};
+    return isAddress(name) ? { servername: undefined, checkServerIdentity: (_: string, cert: unknown) => this.tls.checkServerIdentity?.(name, cert) } : { servername: name };
+  }
+
   private begin({ host, port, servername, names }: Dial): Handshake {
     const name = servername?.replace(/\.$/, ""); // TLS forbids the final dot of an absolute host name.
     const isSlow = this.slowHosts.delete(host); // The host is marked again below if the longer time has helped.
     const route = { host, port, lookup: names?.lookup, autoSelectFamilyAttemptTimeout: isSlow ? connectTime * 0.6 : undefined };
     // The credentials are passed again for runtimes that ignore `secureContext`.
     const trust = { secureContext: this.secureContext, ...this.credentials, rejectUnauthorized: true };
-    const socket = this.tls.connect({ ...route, ...trust, servername: name || undefined });
+    const socket = this.tls.connect({ ...route, ...trust, servername: name || undefined, ...this.otherIdentity() });
     socket.setNoDelay();
     let timer: ReturnType<typeof after> | undefined;
     const awaitMachine = (): void => {

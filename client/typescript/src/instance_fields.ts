@@ -15,11 +15,15 @@ export interface Endpoint {
   /** The instance's relative share of the requests, among the instances with the same priority. The default is 1. */
   readonly weight: number;
   readonly tags: readonly string[];
+  /** The further keys of the registered JSON. A value that is no string is there as JSON. */
+  readonly meta: Readonly<Record<string, string>>;
 }
 
 /** The fields of a usable instance. The instances with the lowest `rank` are active, and get requests in proportion to `share`. */
-export interface UsableFields extends Omit<Endpoint, "tags"> {
+export interface UsableFields extends Omit<Endpoint, "tags" | "meta"> {
   readonly tags?: readonly string[];
+  readonly meta?: Readonly<Record<string, string>>;
+  readonly warning?: boolean;
   readonly rank: number;
   readonly share: number;
 }
@@ -61,7 +65,19 @@ function readRawValue(value: Uint8Array): UsableFields {
   if (!Array.isArray(tags) || tags.some((tag) => typeof (tag ?? "") !== "string")) throw new TypeError("invalid tags");
   if (readNumber(told.port ?? 0) && readNumber(told.port) !== port) throw new RangeError("two ports");
   const address = (host.includes(":") ? `[${host}]` : host) + (port ? `:${port}` : "");
-  return { address, host, port, priority, weight, tags: tags.map((tag) => tag ?? ""), rank: 2 * priority + (weight ? 0 : 1), share: weight || 1 };
+  const meta = text.startsWith("{") ? readMeta(text) : {};
+  return { address, host, port, priority, weight, tags: tags.map((tag) => tag ?? ""), meta, rank: 2 * priority + (weight ? 0 : 1), share: weight || 1 };
+}
+
+/** Returns the metadata in a JSON object. Numbers keep their digits if the runtime has `JSON.rawJSON`. */
+function readMeta(text: string): Record<string, string> {
+  const { rawJSON } = JSON as { rawJSON?: (source?: string) => object };
+  const keepDigits = (_: string, field: unknown, context?: { source?: string }) => (typeof field === "number" && rawJSON ? rawJSON(context?.source) : field);
+  const pairs = Object.entries(JSON.parse(text, keepDigits)).flatMap(([key, field]): [string, unknown][] => {
+    if (/^meta$/i.test(key) && field instanceof Object && !Array.isArray(field)) return Object.entries(field); // A raw number has no prototype.
+    return /^(host|port|priority|weight|tags)$/i.test(key) ? [] : [[key, field]];
+  });
+  return Object.fromEntries(pairs.filter(([, field]) => field !== null).map(([key, field]) => [key, typeof field === "string" ? field : JSON.stringify(field)]));
 }
 
 function readNumber(field: unknown): number {

@@ -5,7 +5,7 @@ import { ask } from "./ask.js";
 import { Backoff } from "./backoff.js";
 import { Closable } from "./closable.js";
 import { DoozerError, NotFound, SessionLost, TooLate } from "./errors.js";
-import { Monitor, type HealthCheck } from "./health.js";
+import { Monitor, type HealthCheck, type Verdict } from "./health.js";
 import { fileURL, isOutage } from "./nodes.js";
 import type { Requester, WholeClient } from "./requester.js";
 import { Session, type SessionState } from "./session.js";
@@ -31,6 +31,8 @@ interface Outcome {
   listed: boolean;
   /** Why some callers leave the instance out. */
   warning?: string;
+  /** Why callers get the instance without its metadata. */
+  notice?: string;
   /** The file after whose next change the request has to be repeated. */
   watch: string;
   /** The milliseconds after which the request has to be repeated, even without a change. */
@@ -44,8 +46,8 @@ interface Outcome {
 interface Report {
   session: string;
   value: Uint8Array;
-  /** Why the health check fails, or undefined. */
-  failure: string | undefined;
+  /** Undefined without a health check. */
+  verdict: Verdict | undefined;
 }
 
 /**
@@ -130,15 +132,15 @@ export class Registration<C extends Requester = WholeClient> extends Closable {
     const { session, value } = this;
     if (signal.aborted) return session.close(); // `close` ran while the session was beginning, and so could not close it.
 
-    const failure = monitor?.reason;
-    const check = monitor && (failure === undefined ? "passing" : "failing");
+    const verdict = monitor?.verdict;
+    const { result: check, reason: output } = verdict ?? {};
     // The program may have written the file itself. That value stays, unless the program has also replaced `value`.
     const query = { api: apiLevel, session: session.name, check, since: this.outcome?.rev, keep: reported?.value === value ? 1 : undefined };
-    const headers = failure === undefined ? {} : { "Doozer-Check-Output": encodeURIComponent(failure.toWellFormed()) };
+    const headers = output === undefined ? {} : { "Doozer-Check-Output": encodeURIComponent(output.toWellFormed()) };
     [this.dueAt, this.changedAt] = [0, 0]; // Until it has an answer, the request stays due.
     try {
       const answer = await ask(client, "PUT", fileURL("/v1/instances", this.path), query, { body: value, headers, signal });
-      this.#noteOutcome({ session: session.name, value, failure }, (await answer.json()) as Outcome);
+      this.#noteOutcome({ session: session.name, value, verdict }, (await answer.json()) as Outcome);
     } catch (why) {
       if (!(why instanceof NotFound)) throw why;
       session.lose();
@@ -148,8 +150,9 @@ export class Registration<C extends Requester = WholeClient> extends Closable {
 
   /** Records a successful request, and logs what is new in its answer. */
   #noteOutcome(sent: Report, outcome: Outcome): void {
-    const { state, warning, again_ms: again = Infinity } = outcome;
+    const { state, warning, notice, again_ms: again = Infinity } = outcome;
     if (warning && warning !== this.outcome?.warning) console.warn(`doozer: some callers leave ${this.path} out: ${warning}`);
+    if (notice && notice !== this.outcome?.notice) console.warn(`doozer: callers get ${this.path} without its metadata: ${notice}`);
     if (state === "drained" && state !== this.outcome?.state) console.warn(`doozer: ${this.path} is drained, so it is not listed`);
     const value = valueIn(outcome) ?? sent.value;
     if (this.value === sent.value) this.value = value;
@@ -160,7 +163,7 @@ export class Registration<C extends Requester = WholeClient> extends Closable {
   get #isDue(): boolean {
     const { reported, outcome, session } = this;
     if (!reported || !outcome || session?.state === "ended" || this.changedAt > outcome.rev || performance.now() >= this.dueAt) return true;
-    return reported.session !== session?.name || reported.value !== this.value || reported.failure !== this.monitor?.reason;
+    return reported.session !== session?.name || reported.value !== this.value || reported.verdict !== this.monitor?.verdict;
   }
 
   private async keep(): Promise<void> {

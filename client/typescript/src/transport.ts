@@ -164,7 +164,7 @@ function newDialer(tls: Tls, credentials: Credentials): Dialer {
  * Returns a transport that opens its own connections, with TLS if `isSecure` is set. While `sharesIdle` returns true, its idle connections
  * are shared with the other clients of the process.
  */
-function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () => boolean): Transport {
+export function dialing(isSecure: boolean, credentials: Credentials, sharesIdle?: () => boolean): Transport {
   const origins = new Map<string, Origin | Agents>();
   let modules: (Runtime & { tls: Tls; https: Https; isObserved(): boolean }) | undefined;
   let loading: Promise<void> | undefined;

@@ -23,7 +23,7 @@ async function parsesTheTable() {
     const told = warnings.filter((text) => text.includes(`/services/all/${at} out`));
     const { value, hex, error, ...fields } = row;
     const standby = row.priority > 0 || row.weight === 0;
-    assert.deepEqual(found, error ? undefined : { name: String(at), ...fields, standby, value: bytesOf(row), rev }, value ?? hex);
+    assert.deepEqual(found, error ? undefined : { name: String(at), meta: {}, ...fields, standby, warning: false, value: bytesOf(row), rev }, value ?? hex);
     assert.deepEqual(told.map((text) => text.includes(error)), error ? [true] : [], `${value ?? hex}: ${told}`);
   }
 }

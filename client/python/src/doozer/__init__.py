@@ -12,7 +12,7 @@ A request goes to the first node that answers. All methods of Client can be call
     transactions   Client.commit with each Step: check, put, put_persistent, delete
     changes        Client.watch and follow; Watch, Change
     live copies    Client.mirror; Mirror, CheckedMirror, View, Difference
-    services       Client.register and discover; Registration, HealthCheck, Service, Instance, NoInstance
+    services       Client.register and discover; Registration, HealthCheck, CheckWarning, Service, Instance, NoInstance
     locks          Client.session; Session.lock and semaphore; Lock, SessionState
     elections      Client.lead; Session.campaign, Client.leader and leaders; Leader
     errors         DoozerError: NotFound, Mismatch, Locked, Denied, TooLate, Unavailable, OutcomeUnknown, Rejected, SessionLost
@@ -39,7 +39,7 @@ from ._errors import (
     TooLate,
     Unavailable,
 )
-from ._health import HealthCheck
+from ._health import CheckWarning, HealthCheck
 from ._instance import Instance
 from ._mirror import Difference, View
 from ._session import Leader, SessionState
@@ -82,6 +82,7 @@ __all__ = [
     "AsyncSession",
     "AsyncWatch",
     "Change",
+    "CheckWarning",
     "CheckedMirror",
     "Client",
     "Denied",

@@ -42,7 +42,7 @@ class BlockingConnection(Connection):
 
     _socket: socket.socket
 
-    def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm) -> None:
+    def __init__(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm, server_name: str | None = None) -> None:
         """Connect within so many seconds for each step."""
         super().__init__(timeout, alarm)
         self._process = os.getpid()
@@ -51,7 +51,7 @@ class BlockingConnection(Connection):
         self._connect(host, port, timeout)
         if tls is not None:
             try:
-                self._socket = _wrap(self._socket, tls, tls_name(host))
+                self._socket = _wrap(self._socket, tls, tls_name(server_name or host))
             except BaseException:
                 self._socket.close()
                 raise

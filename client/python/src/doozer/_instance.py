@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 SERVICES = "/services/"  # the directory in which DNS, templates and Prometheus look for services by default
 
@@ -20,8 +21,10 @@ class Instance:
     weight: int  # the instance's share of the requests among instances of the same priority; 1 by default
     tags: tuple[str, ...]
     standby: bool  # true if other instances take precedence, so that this one should get no requests
-    value: bytes  # the raw value of the instance's file, which may be JSON with further keys
+    value: bytes  # the raw value of the instance's file
     rev: int  # the revision of the instance's file
+    meta: Mapping[str, str] = field(default_factory=dict, hash=False)  # the further keys of the JSON; a value that is no string is there as JSON
+    warning: bool = False  # true while the instance's health check warns; it gets requests as usual
 
 
 def directory_of(service: str) -> str:

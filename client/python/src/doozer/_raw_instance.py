@@ -26,16 +26,39 @@ def read_raw(value: bytes) -> dict[str, Any]:
         host, port = _read_address(told["host"], _read_number(told.get("port", 0)))
         priority, weight = _read_number(told.get("priority", 0)), _read_number(told.get("weight", 1))
         tags = _read_tags(told.get("tags", []))
+        meta = _read_meta(text) if text.startswith("{") else {}
     except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
         return {"unusable": "its saved value is not the address of a server"}
     address = (f"[{host}]" if ":" in host else host) + (f":{port}" if port else "")
     order = {"rank": 2 * priority + (weight == 0), "share": weight or 1}
-    return {"address": address, "host": host, "port": port, "priority": priority, "weight": weight, "tags": tags, **order}
+    return {"address": address, "host": host, "port": port, "priority": priority, "weight": weight, "tags": tags, "meta": meta, **order}
 
 
 def has_port(value: bytes) -> bool:
     """Return whether a value is an address with a port."""
     return bool(read_raw(value).get("port"))
+
+
+class _Digits(str):
+    """A number of JSON, as it was written."""
+
+
+def _read_meta(text: str) -> dict[str, str]:
+    pairs: list[tuple[str, object]] = []
+    for key, field in json.loads(text, parse_float=_Digits, parse_int=_Digits).items():
+        if key.lower() == "meta" and isinstance(field, dict):
+            pairs += field.items()
+        elif key.lower() not in ("host", "port", "priority", "weight", "tags"):
+            pairs.append((key, field))
+    return {key: str(field) if isinstance(field, str) else _format_json(field) for key, field in pairs if field is not None}
+
+
+def _format_json(field: object) -> str:
+    if isinstance(field, dict):
+        return "{" + ",".join(f"{_format_json(key)}:{_format_json(inner)}" for key, inner in field.items()) + "}"
+    if isinstance(field, list):
+        return "[" + ",".join(map(_format_json, field)) + "]"
+    return field if isinstance(field, _Digits) else json.dumps(field, ensure_ascii=False)
 
 
 def _read_number(field: str | float) -> int:

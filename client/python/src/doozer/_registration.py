@@ -14,7 +14,7 @@ from urllib.parse import quote
 from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OLD_NODES, OUTAGES, DoozerError, NotFound, SessionLost, TooLate, error_of
-from ._health import HealthCheck, Monitor
+from ._health import HealthCheck, Monitor, Verdict
 from ._instance import SERVICES, directory_of
 from ._leftovers import note_holder
 from ._request import NEW_RULES, Query, check_path, file_url
@@ -68,12 +68,13 @@ class BaseRegistration:
         self._process, self._scope = os.getpid(), self._runtime.scope()
         self._session: BaseSession | None = None
         self._rev = 0  # the revision of the latest answer; 0 before the first one
-        self._reported: str | None = None  # the failure of the health check in the latest answered report, or None
+        self._reported: Verdict | None = None  # the health in the latest answered report; None without a check
         self._reported_value: bytes | None = None  # the value in the latest answered report, or the one that its answer has kept
         self._due = 0.0  # when to repeat the report even though the check has the same result, by time.monotonic
         self._is_listed = False  # true if the latest answer has listed the server, and _unlist_by_session has not run since
         self._is_drained = False  # true if the latest answer says that an operator has taken the server out of rotation
         self._warning = ""  # the node's latest warning, which is logged once
+        self._notice = ""  # why callers get no metadata, according to the latest answer
         self._watched = ""  # the file whose change calls for another report
         self._changed_rev = 0  # the revision of the latest change that the watcher has seen
         self._watcher: tuple[Job, BaseWatch] | None = None
@@ -135,6 +136,10 @@ class BaseRegistration:
         """Why the health check fails, or None."""
         return None if self._monitor is None else self._monitor.reason
 
+    @property
+    def _verdict(self) -> Verdict | None:
+        return None if self._monitor is None else self._monitor.verdict
+
     async def _report_first(self) -> None:
         """Send the first report, with retries until the client's timeout, because under overload the session can expire before it."""
         end = time.monotonic() + self.client.timeout
@@ -157,17 +162,17 @@ class BaseRegistration:
         if self._closed.is_set:  # Another thread has closed the registration, perhaps before this session existed.
             return
 
-        url, value, failure = file_url("/v1/instances", self.path), self._value, self._failure
-        check = None if self._monitor is None else "passing" if failure is None else "failing"
+        url, value, verdict = file_url("/v1/instances", self.path), self._value, self._verdict
+        check, output = verdict or (None, None)
         keep = 1 if value == self._reported_value else None  # A value that the program has written stays, unless it has also assigned one.
         query: Query = {"session": session.name, "check": check, "since": self._rev or None, "keep": keep, **NEW_RULES}
-        headers = None if failure is None else {"Doozer-Check-Output": quote(failure, safe="")}
+        headers = None if output is None else {"Doozer-Check-Output": quote(output, safe="")}
         try:
             answer = await self.client._nodes.ask("PUT", url, query, value, headers, self.client.timeout)
         except NotFound as why:
             await session._check_lost(why)
             raise
-        self._reported, self._reported_value = failure, value
+        self._reported, self._reported_value = verdict, value
         self._note_answer(answer.json())
 
     def _note_answer(self, told: dict[str, Any]) -> None:
@@ -183,7 +188,9 @@ class BaseRegistration:
             log.warning("%s is drained, so it is not listed", self.path)
         if warning and warning != self._warning:
             log.warning("some callers leave %s out: %s", self.path, warning)
-        self._is_drained, self._warning = is_drained, warning or self._warning
+        if (notice := told.get("notice", "")) not in ("", self._notice):
+            log.warning("callers get %s without its metadata: %s", self.path, notice)
+        self._is_drained, self._warning, self._notice = is_drained, warning or self._warning, notice
 
     async def _keep(self) -> None:
         backoff = Backoff(0.5, 4.0, 0.5)
@@ -232,7 +239,7 @@ class BaseRegistration:
         if self._watcher is not None and self._watcher[1]._closed:  # The watch has ended, so the file may have changed.
             self._due = 0.0
             await self._stop_watcher()
-        has_news = self._failure != self._reported or self._value != self._reported_value
+        has_news = self._verdict != self._reported or self._value != self._reported_value
         if self._lacks_session or has_news or self._changed_rev > self._rev or time.monotonic() >= self._due:
             await (self._report() if self._rev else self._report_first())
         if self._watcher is not None and self._watcher[1]._glob != self._watched:

@@ -169,8 +169,13 @@ class Runtime(Protocol):
     async def sleep(self, seconds: float) -> None:
         """Let other work run for some time."""
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
-        """Open a connection, with timeout seconds for each step. The caller has to call Connection.secure next."""
+    async def connect(
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm, server_name: str | None = None
+    ) -> Connection:
+        """Open a connection, with timeout seconds for each step. The caller has to call Connection.secure next.
+
+        server_name replaces host in the TLS handshake.
+        """
 
     async def offload(self, call: Callable[[], T]) -> T:
         """Call a function that blocks, without blocking other work. Cancellation does not end the function."""

@@ -133,7 +133,8 @@ def _fields_of(file: File) -> dict[str, Any]:
 
 def _entry_of(name: str, file: File, fields: dict[str, Any], is_standby: bool) -> _Entry:
     address, host, port, tags = fields["address"], fields["host"], fields["port"], tuple(fields.get("tags", ()))
-    instance = Instance(name, address, host, port, fields["priority"], fields["weight"], tags, is_standby, file.value, file.rev)
+    meta, warning = dict(fields.get("meta", ())), fields.get("warning", False)
+    instance = Instance(name, address, host, port, fields["priority"], fields["weight"], tags, is_standby, file.value, file.rev, meta, warning)
     return _Entry(name, fields["rank"], fields["share"], 0 if is_standby else fields["share"], instance)
 
 

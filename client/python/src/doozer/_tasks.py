@@ -551,7 +551,9 @@ class Tasks(Runtime):
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
+    async def connect(
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm, server_name: str | None = None
+    ) -> Connection:
         lookup = await _look_up(host, port, timeout)
         failures: list[OSError] = []
         for address, seconds, is_last in lookup.turns(timeout):
@@ -559,7 +561,7 @@ class Tasks(Runtime):
             try:
                 await channel.open(address, seconds, tls is None)
                 if tls is not None:
-                    channel.begin_tls(self, host, lookup, tls)
+                    channel.begin_tls(self, server_name or host, lookup, tls)
                 if not is_last:  # Complete the handshake here, so that its failure leads to the next address.
                     await channel.secure(timeout)
                 return channel

@@ -156,8 +156,10 @@ class Threads(Runtime):
         time.sleep(seconds)  # noqa: ASYNC251 this runtime blocks
         stop_inherited_job()
 
-    async def connect(self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm) -> Connection:
-        return BlockingConnection(host, port, tls, timeout, alarm)
+    async def connect(
+        self, host: str, port: int, tls: ssl.SSLContext | None, timeout: float, alarm: Alarm = no_alarm, server_name: str | None = None
+    ) -> Connection:
+        return BlockingConnection(host, port, tls, timeout, alarm, server_name)
 
     async def offload(self, call: Callable[[], T]) -> T:
         try:

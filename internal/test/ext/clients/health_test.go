@@ -2,10 +2,15 @@ package clients
 
 import (
 	"cmp"
+	"encoding/pem"
 	"errors"
+	"io"
+	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -24,6 +29,31 @@ func echoSecrets(w http.ResponseWriter, r *http.Request) {
 			"/password": password, "/header": r.Header.Get("Authorization"),
 		}[r.URL.Path], http.StatusForbidden)
 	}
+}
+
+// A check with a header, a CA and a server name warns, and its instance stays listed with its metadata.
+func TestHealthCheckWithOptions(t *testing.T) {
+	t.Parallel()
+	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if token := r.Header.Get("X-Token"); token != "right" || r.Host != "web" {
+			http.Error(w, "wrong token "+token, http.StatusTooManyRequests)
+		}
+	}))
+	service.Config.ErrorLog = log.New(io.Discard, "", 0)
+	service.StartTLS()
+	t.Cleanup(service.Close)
+	url, ca := service.URL+"/health", filepath.Join(t.TempDir(), "ca.pem")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: service.Certificate().Raw})
+	assert.Equal(t, nil, os.WriteFile(ca, text, 0o600))
+
+	t.Run("python", func(t *testing.T) {
+		inBothPythonClients(t, func(t *testing.T, runner []string) {
+			checkPython(t, nil, append(runner, pythonTests+"check_options.py", webtest.StartLoneNode(t).Web, url, ca)...)
+		})
+	})
+	t.Run("typescript", func(t *testing.T) {
+		runNodeTest(t, "check_options.mjs", webtest.StartLoneNode(t).Web, url, ca)
+	})
 }
 
 // All clients send the login in the URL of a health check, and no reason has a login or a query.

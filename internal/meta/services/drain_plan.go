@@ -232,7 +232,7 @@ func (run *DrainRun) findTargets(t *Tree, by *Operator, result *proto.DrainResul
 			result.PlainFiles = append(result.PlainFiles, r.Path)
 		case isAtHost:
 			targets = append(targets, drainTarget{path: r.Path, alias: otherHost(hosts, host)})
-		// No server runs, its value is no address, or the value was too long to be recorded while it is unlisted.
+		// No server runs, its value is no address, or an unlisted file does not record the address.
 		case s.Parsed == nil && !hasBothHosts && r.DrainMark.Exists() == ends:
 			result.WithoutHost = append(result.WithoutHost, r.Path)
 		}

@@ -109,7 +109,7 @@ func tryHealthChecks(s *shell) {
 	sections, _, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Under systemd\n")
 	s.save("health-checks.md", sections)
 	s.alsoAwaited = []string{
-		"./bin/doozer services shop", "./bin/doozer services -gone shop",
+		"./bin/doozer services shop", "./bin/doozer services -gone shop", "./bin/doozer services db",
 		"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a",
 	}
 	s.setLease(expiryLease)

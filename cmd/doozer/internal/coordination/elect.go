@@ -28,6 +28,7 @@ starts the checked service, add -check-start:
 
     $ doozer elect -check-tcp 10.0.0.1:80 -check-start 30 /frontend 10.0.0.1 ./server
 
+- A warning, as by -check-warn, is printed, and counts as healthy.
 - Exit status 75: leadership was lost, or the leader was unhealthy. With -n,
   also an unhealthy candidate.
 - Do not use elect for database failover: see

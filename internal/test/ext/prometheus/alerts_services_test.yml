@@ -26,6 +26,17 @@ tests:
       - {eval_time: 23h, alertname: DoozerServiceDown, exp_alerts: *webIsDown}
       - {eval_time: 24h40m, alertname: DoozerServiceDown, exp_alerts: []}
 
+  - name: a service whose instances all warn is not down
+    interval: 5m
+    input_series:
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="healthy"}', values: 2 0x9}
+      - {series: 'doozerd_service_instances{job="doozer", instance="a", service="web", state="warning"}', values: 0 2x9}
+      - {series: 'doozerd_services_omitted{job="doozer", instance="a"}', values: 0x9}
+      - {series: 'doozerd_members_heard{job="doozer", instance="a"}', values: 2x9}
+      - {series: 'doozerd_quorum_members{job="doozer", instance="a"}', values: 2x9}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: DoozerServiceDown, exp_alerts: []}
+
   - name: an omitted service is not down, but one that was never healthy is
     interval: 5m
     input_series:

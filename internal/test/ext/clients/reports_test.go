@@ -28,6 +28,9 @@ func TestMirrorsReport(t *testing.T) {
 	_, urls := startThreeNodes(t)
 	for name, forbidsSharing := range map[string]bool{"shared": false, "alone": true} {
 		t.Run(name, func(t *testing.T) {
+			if forbidsSharing {
+				testenv.SkipIfShort(t)
+			}
 			t.Parallel()
 			inReportingPrograms(t, func(t *testing.T, p *reportingProgram) {
 				nodes := strings.Split(urls, ",")
@@ -35,13 +38,15 @@ func TestMirrorsReport(t *testing.T) {
 				p.checkRest(t)
 				p.checkGoodChange(t)
 				p.checkRejection(t)
+				if testing.Short() { // The other checks wait for the libraries' pauses.
+					p.end(t)
+					return
+				}
 				p.checkMove(t)
 				p.checkRestartWithCopy(t)
 				p.checkHealing(t)
-				if !testing.Short() {
-					p.checkSlowCheck(t)
-					p.checkClose(t)
-				}
+				p.checkSlowCheck(t)
+				p.checkClose(t)
 				p.checkFork(t)
 				p.checkExit(t)
 			})
@@ -212,13 +217,17 @@ func (p *reportingProgram) checkRest(t *testing.T) {
 	assert.Equal(t, 0, posts)
 }
 
+// All mirrors confirm a good change, and those of one stream do so together.
 func (p *reportingProgram) checkGoodChange(t *testing.T) {
-	p.goodRev = p.set(t, "82")
-	row := p.awaitCounts(t, "/conf/port", watchers.Counts{Current: 3})
-	assert.Equal(t, p.goodRev, row.Rev)
+	p.await(t, "reports share a request", func() bool {
+		p.goodRev = p.set(t, "82")
+		assert.Equal(t, p.goodRev, p.awaitCounts(t, "/conf/port", watchers.Counts{Current: 3}).Rev)
+		_, accepted := p.proxy.reports()
+		return p.proxy.forbidsSharing || slices.ContainsFunc(accepted, func(b reportBatch) bool { return len(b.Reports) > 1 })
+	})
 	p.awaitCounts(t, "/www", watchers.Counts{Current: 1})
 
-	row = p.awaitCounts(t, "/plain", watchers.Counts{Plain: 1})
+	row := p.awaitCounts(t, "/plain", watchers.Counts{Plain: 1})
 	assert.Equal(t, filepath.Base(p.command[len(p.command)-1]), row.Program)
 	assert.Equal(t, p.Cmd.Process.Pid, row.PID)
 }
@@ -314,13 +323,9 @@ func (p *reportingProgram) checkFork(t *testing.T) {
 	if !p.hasThreads {
 		return
 	}
-	want := watchers.Counts{Current: 2, Rejected: 2}
-	if !testing.Short() {
-		want.Current-- // checkClose has closed one
-	}
 	p.do(t, "fork")
 	p.set(t, "0%")
-	p.awaitCounts(t, "/conf/port", want)
+	p.awaitCounts(t, "/conf/port", watchers.Counts{Current: 1, Rejected: 2})
 }
 
 // A report without an answer delays neither the mirror nor the program's end.

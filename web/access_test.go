@@ -253,6 +253,8 @@ var asked = []struct {
 	{"POST /v1/check-edit", "POST", "check-edit?path=/x", "two", access.Write},
 	{"GET /v1/cluster", "GET", "cluster", "", access.Read},
 	{"GET /v1/clients", "GET", "clients", "", access.Write},
+	{"GET /v1/watchers", "GET", "watchers?path=/x", "", access.Write},
+	{"POST /v1/reports", "POST", "reports", `{"stream":"a.b","reports":[{"number":1}]}`, access.Read},
 	{"GET /v1/stats", "GET", "stats", "", access.Read},
 	{"GET /v1/stamp", "GET", "stamp", "", access.Read},
 	{"GET /v1/health", "GET", "health", "", access.Read},
@@ -266,6 +268,14 @@ var asked = []struct {
 	{"GET /v1/access", "GET", "access?path=/x", "", access.Read},
 	{"POST /v1/watches", "POST", "watches", watchList(), access.Read}, // it ends at once
 	{"GET /v1/watch", "HEAD", "watch", "", access.Read},               // GET would not end
+}
+
+// successOf returns the status with which a request of asked succeeds.
+func successOf(pattern string) int {
+	if pattern == "POST /v1/reports" {
+		return http.StatusNoContent
+	}
+	return http.StatusOK
 }
 
 // patterns returns the patterns of the server below /v1.
@@ -301,7 +311,7 @@ func TestRights(t *testing.T) {
 				got := call(t, a.method, url+"/v1/"+a.address, a.body, "Authorization", basic("any", secret),
 					"Content-Type", "application/json")
 				if level != denied && level >= a.takes {
-					assert.Equal(t, http.StatusOK, got.status, name, got.body)
+					assert.Equal(t, successOf(a.pattern), got.status, name, got.body)
 					continue
 				}
 				assert.Equal(t, http.StatusUnauthorized, got.status, name)
@@ -317,7 +327,7 @@ func TestRights(t *testing.T) {
 
 			got := call(t, a.method, url+"/v1/"+a.address, a.body, "Content-Type", "application/json")
 			// no secret counts as the empty one
-			assert.Equal(t, c.with[""] >= a.takes, got.status == http.StatusOK, a.address)
+			assert.Equal(t, c.with[""] >= a.takes, got.status == successOf(a.pattern), a.address)
 			got = call(t, a.method, url+"/v1/"+a.address, a.body, "Authorization", "Bearer "+c.rw)
 			assert.Equal(t, http.StatusUnauthorized, got.status, a.address)
 		}
@@ -354,6 +364,6 @@ func TestOtherOrigins(t *testing.T) {
 		assert.Equal(t, http.StatusForbidden, got.status, a.method, a.address)
 		got = call(t, a.method, url+"/v1/"+a.address, a.body, "Origin", url, "Sec-Fetch-Site", "same-origin",
 			"Content-Type", "application/json")
-		assert.Equal(t, http.StatusOK, got.status, a.method, a.address, got.body)
+		assert.Equal(t, successOf(a.pattern), got.status, a.method, a.address, got.body)
 	}
 }

@@ -50,7 +50,7 @@ var expensiveReads = []string{
 	"/v1/search?text=10", "/v1/export?path=/services", "/v1/services", "/v1/services?service=none&gone=1",
 	"/v1/instances?service=web", "/v1/instances?service=web&newer=2&wait=1", "/v1/prometheus-sd", "/v1/sessions",
 	"/v1/clients", "/v1/undo-plan?path=/services&to=2", "/v1/transfer-plan?from=/few&to=/new",
-	"/v1/deletion-plan?path=/services",
+	"/v1/deletion-plan?path=/services", "/v1/watchers?path=/few",
 }
 
 // cheapReads has requests that never wait for a turn in such a store.

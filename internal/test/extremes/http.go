@@ -61,6 +61,8 @@ var routes = map[string]route{
 	"GET /v1/walk":          {kind: Rich, fields: "glob! values instances" + readFields},
 	"GET /v1/watch":         {fields: "glob! rev page instances Last-Event-ID Doozer-Beat-Ms=wait Doozer-Seen=rev"},
 	"POST /v1/watches":      {body: watchesBody},
+	"GET /v1/watchers":      {fields: "path=directory! rev each limit"},
+	"POST /v1/reports":      {body: reportsBody},
 	"GET /v1/changes":       {fields: "glob! except=glob clients journal before=rev skip=limit local limit text"},
 	"GET /v1/last-change":   {fields: "path=directory!"},
 	"GET /v1/undo-plan":     {fields: "path=directory! to=rev! after"},
@@ -162,6 +164,14 @@ func watchesBody(s *Source) []byte {
 		list = append(list, watch)
 	})
 	return toJSON(map[string]any{"watches": list})
+}
+
+func reportsBody(s *Source) []byte {
+	var list []map[string]any
+	s.Repeat(1024, func() {
+		list = append(list, map[string]any{"watch": s.Number(), "number": 1, "checked": s.Rev(), "rejection": s.Text(1000)})
+	})
+	return toJSON(map[string]any{"stream": "node." + s.WriteID(), "reports": list})
 }
 
 // Routes returns a call for each route of the HTTP server at addr.

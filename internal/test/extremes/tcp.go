@@ -99,6 +99,16 @@ var verbs = map[string]struct {
 		s.Repeat(100, func() { d.Paths = append(d.Paths, s.Path()) })
 		q.Value = toJSON(d)
 	}},
+	"WATCHERS": {Ordinary, func(s *Source, q *request) {
+		query := proto.WatchersQuery{Rev: OneOf(s, 0, s.Rev()), AskMs: OneOf[int64](s, 0, 100), GoneMs: int64(s.Number())}
+		s.Repeat(proto.MaxWatchersPaths, func() { query.Paths = append(query.Paths, OneOf(s, s.Path(), s.Directory())) })
+		q.Value, _ = query.MarshalVT() // This cannot fail, since the message has no required field.
+	}},
+	"REPORT": {Refused, func(s *Source, q *request) { // A valid report has no response, so this one lacks its number.
+		report := proto.MirrorReport{Checked: s.Rev(), Rejection: s.Text(64 << 10)}
+		q.OtherTag = new(int32(s.Number()))
+		q.Value, _ = report.MarshalVT() // as above
+	}},
 	"PROGRESS": {Ordinary, func(s *Source, q *request) {
 		s.Repeat(1024, func() { q.Value = binary.AppendUvarint(q.Value, uint64(s.Number())) })
 	}},
@@ -110,6 +120,7 @@ var verbs = map[string]struct {
 func watch(s *Source, q *request) {
 	q.Path, q.Rev, q.Until = new(s.Glob()), sometimes(s, 4, s.Rev()), sometimes(s, 8, s.Rev())
 	q.Previous = sometimes(s, 4, true)
+	q.Program, q.Mirror = sometimes(s, 2, s.Text(2*proto.MaxProgram)), sometimes(s, 2, s.WriteID())
 }
 
 // sometimes returns the value of an optional field for one in n shapes, and otherwise nil.

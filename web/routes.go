@@ -50,7 +50,8 @@ func (s *Server) addRoutes() {
 		{"GET /v1/walk", proto.Request_WALK, (*request).serveWalk},
 		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
 		{"POST /v1/watches", proto.Request_WATCH, withoutQuery((*request).serveWatches)},
-		{"GET /v1/watchers", proto.Request_WATCHERS, (*request).serveWatchers},
+		// This route needs write access, since it lists only the followers of what the sender may write.
+		{"GET /v1/watchers", proto.Request_DEL, (*request).serveWatchers},
 		{"POST /v1/reports", proto.Request_REPORT, withoutQuery((*request).serveReports)},
 		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
 		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},

@@ -61,10 +61,7 @@ func (rq *request) addFollowers(specs []watchSpec) (entries []*followers.Entry, 
 	if err != nil {
 		return nil, nil, err
 	}
-	registry := &rq.limits.Followers
-	f := followers.Follower{
-		Program: rq.r.Header.Get(programHeader), Addr: rq.remoteHost(), User: rq.who.Name(), Port: load.HTTP,
-	}
+	registry, f := &rq.limits.Followers, rq.follower()
 	entries = make([]*followers.Entry, len(specs))
 	for i, spec := range specs {
 		if !isMonitoring(rq.r) && rq.who.User().MaySearch(spec.glob) {
@@ -84,6 +81,21 @@ func (rq *request) addFollowers(specs []watchSpec) (entries []*followers.Entry, 
 			e.Remove()
 		}
 	}, nil
+}
+
+// addLongPoll lists a request that waits for a change as a plain watch, until the caller removes the entry.
+func (rq *request) addLongPoll(g store.Glob) *followers.Entry {
+	e, f := new(followers.Entry), rq.follower()
+	f.Glob, f.OneFile = g, true
+	rq.limits.Followers.Add(e, f, rq.place.Holder)
+	return e
+}
+
+// follower describes the sender of the request.
+func (rq *request) follower() followers.Follower {
+	return followers.Follower{
+		Program: rq.r.Header.Get(programHeader), Addr: rq.remoteHost(), User: rq.who.Name(), Port: load.HTTP,
+	}
 }
 
 // addAsk adds the event that asks the mirror of a watch for a report. index is as for addChange.

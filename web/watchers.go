@@ -27,6 +27,11 @@ func (rq *request) serveWatchers() error {
 		return q.err
 	}
 	begun := time.Now().Add(-since)
+	if wait > 0 {
+		if err := rq.reserveWait(); err != nil {
+			return err
+		}
+	}
 	if err := rq.awaitTurn(rq.limits.WatchersBytes()); err != nil {
 		return err
 	}

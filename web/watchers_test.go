@@ -81,6 +81,16 @@ func TestMirrorOverHTTPIsAskedAndListed(t *testing.T) {
 	}
 }
 
+func TestLongPollIsListedAsAPlainWatch(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	rev := w.set("/c/a", "1")
+	s, url := start(t, configOf(w.Store))
+	send(t, url, fmt.Sprintf("GET /v1/files/c/a?newer=%d&wait=50 HTTP/1.1\r\nHost: localhost\r\n\r\n", rev))
+	poll.Until(t, "the request waits", func() bool { return listWatchers(t, url, "path=/c").Counts.Plain == 1 })
+	w.set("/c/a", "2")
+	poll.Until(t, "the request has ended", func() bool { return s.limits.Followers.Len() == 0 })
+}
+
 func TestInvalidQueriesAndReportsNameTheirCause(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	w.set("/c/a", "1")

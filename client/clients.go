@@ -9,7 +9,7 @@ import (
 )
 
 // Clients returns the busiest clients of all nodes. It works without a majority. The error matches
-// [ErrPermission] unless the caller is an administrator.
+// [ErrPermission] unless the caller is an administrator or a monitor.
 func (c *Client) Clients(ctx context.Context) (*proto.Load, error) {
 	r, err := c.do(ctx, c.pooledCall(proto.Request_CLIENTS))
 	if err != nil {

@@ -36,8 +36,8 @@
 //     before it is on disk.
 //   - [Client.WatchPrevious], [Client.PastChanges], [Client.Search], [Client.ReadAll] and
 //     [Client.OneFile] are for gateways and caches.
-//   - [Client.Status], [Client.Clients], [Client.Self], [Client.Nop] and [WithHolder] are for
-//     operators' tools.
+//   - [Client.Status], [Client.Clients], [Client.Rules], [Client.Self], [Client.Nop] and
+//     [WithHolder] are for operators' tools.
 //   - Config.Journal, [Client.ReportSaved], [Client.JournalWrongUpTo] and [Client.JournalDiscards]
 //     are only for the program that writes a node's journal.
 //

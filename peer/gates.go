@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -141,7 +142,7 @@ func (n *node) checkID(p *api.Proposal) error {
 // they are proposed, and never while they are applied: nodes of two releases must build the same tree.
 func (n *node) checkValue(path string, value []byte) error {
 	if strings.HasPrefix(path, ctl.Users+"/") {
-		if err := n.checkUsers(path); err != nil {
+		if err := cmp.Or(n.checkUsers(path), checkUserFormat(n.st.View(), path, value)); err != nil {
 			return err
 		}
 	}

@@ -316,6 +316,7 @@ func (in *instance) tasks() []func(context.Context) {
 		n.onceServing(keeper.TidyLeases),
 		n.onceServing(in.balanceClients),
 		n.onceServing(n.recordUsers),
+		n.onceServing(n.endMemberships),
 
 		// Recovery, and contact with other clusters.
 		n.reattachWhenLost,

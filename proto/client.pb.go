@@ -50,7 +50,7 @@ const (
 	Request_STATUS   Request_Verb = 34 // -> value: the state of the node and the members, as JSON: see status.go. Errors: READONLY while the node stops
 	Request_PROGRESS Request_Verb = 35 // -> rev: up to which all watches of the connection are complete, except for those with the tags in value, as varints
 	Request_SAVED    Request_Verb = 36 // from the journal next to the node, rev: up to which it is on disk, value: the id of the cluster. There is no response
-	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators
+	Request_CLIENTS  Request_Verb = 37 // -> value: the busiest clients of all nodes, as JSON: see load.go. Only for administrators and monitors
 	Request_LOG      Request_Verb = 38 // path: a path or a glob, value: a LogFilter -> value: a LogPage. Both are JSON: see log.go
 	Request_EXPOSURE Request_Verb = 39 // path: the source of a copy or a move, value: its Transfers as JSON -> value: why it would take a file out of a denial, if so
 	Request_COMMIT   Request_Verb = 40 // as TXN, but a change with a revision also fails if its file was deleted after that revision
@@ -60,6 +60,7 @@ const (
 	Request_DRAIN    Request_Verb = 44 // value: a DrainRequest -> rev, value: a DrainResult. Both are JSON: see drain.go
 	Request_WATCHERS Request_Verb = 45 // value: a WatchersQuery -> responses with value: a Watchers; flags VALID. Then one with DONE. See watchers.proto
 	Request_REPORT   Request_Verb = 46 // other_tag: a watch with Request.mirror, value: a MirrorReport. Only a refusal has a response
+	Request_RULES    Request_Verb = 47 // -> value: the rules of the client's user and of its groups, as JSON: see rules.go
 	Request_ACCESS   Request_Verb = 99 // value: a secret. It holds for all later requests of the connection
 )
 
@@ -95,6 +96,7 @@ var (
 		44: "DRAIN",
 		45: "WATCHERS",
 		46: "REPORT",
+		47: "RULES",
 		99: "ACCESS",
 	}
 	Request_Verb_value = map[string]int32{
@@ -127,6 +129,7 @@ var (
 		"DRAIN":    44,
 		"WATCHERS": 45,
 		"REPORT":   46,
+		"RULES":    47,
 		"ACCESS":   99,
 	}
 )
@@ -1478,7 +1481,7 @@ var File_doozer_client_proto protoreflect.FileDescriptor
 
 const file_doozer_client_proto_rawDesc = "" +
 	"\n" +
-	"\x13doozer/client.proto\x12\x06doozer\"\xb7\t\n" +
+	"\x13doozer/client.proto\x12\x06doozer\"\xc2\t\n" +
 	"\aRequest\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x05R\x03tag\x12(\n" +
 	"\x04verb\x18\x02 \x01(\x0e2\x14.doozer.Request.VerbR\x04verb\x12\x12\n" +
@@ -1512,7 +1515,7 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\tinstances\x18# \x01(\bR\tinstances\x12\x18\n" +
 	"\aprogram\x18$ \x01(\tR\aprogram\x12\x16\n" +
 	"\x06mirror\x18% \x01(\tR\x06mirror\x12\x1a\n" +
-	"\bunlisted\x18& \x01(\bR\bunlisted\"\xd2\x02\n" +
+	"\bunlisted\x18& \x01(\bR\bunlisted\"\xdd\x02\n" +
 	"\x04Verb\x12\v\n" +
 	"\aCHECKIN\x10\x00\x12\a\n" +
 	"\x03GET\x10\x01\x12\a\n" +
@@ -1549,7 +1552,8 @@ const file_doozer_client_proto_rawDesc = "" +
 	"\x05DRAIN\x10,\x12\f\n" +
 	"\bWATCHERS\x10-\x12\n" +
 	"\n" +
-	"\x06REPORT\x10.\x12\n" +
+	"\x06REPORT\x10.\x12\t\n" +
+	"\x05RULES\x10/\x12\n" +
 	"\n" +
 	"\x06ACCESS\x10c\"/\n" +
 	"\x06Holder\x12\x0e\n" +

@@ -176,7 +176,8 @@ func TestEveryVerbIsChecked(t *testing.T) {
 		for verb := proto.Request_Verb(-3); verb < 200; verb++ {
 			c.send(a(verb).path("bad").rev(-7).offset(-1).limit(1).value("v"))
 			got := show(c.recv())
-			if want := !free[verb] && !level.Allows(verb); (got == denied) != want && verb != present {
+			isForMonitors := verb == proto.Request_CLIENTS && level < access.Write
+			if want := !free[verb] && !level.Allows(verb) || isForMonitors; (got == denied) != want && verb != present {
 				t.Errorf("%v with the secret %q: %s", verb, secret, got)
 			}
 			if level == access.Nothing && !free[verb] && got != denied {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 
 	"github.com/ha/doozer/internal/api"
-	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/rights/visible"
 	"github.com/ha/doozer/proto"
 )
@@ -16,7 +15,7 @@ func (c *conn) serveStatus(i int32) error {
 		var st *proto.Status
 		if st, r.err = api.StatusAfterRead(c.ctx, c.cfg.Node); r.err == nil {
 			visible.HideStatus(st, who.User())
-			st.Rights = rightsOf(who.User())
+			st.Rights = who.User().Level()
 			r.value, r.err = json.Marshal(st)
 		}
 		c.awaitFinish(i, &r)
@@ -24,23 +23,28 @@ func (c *conn) serveStatus(i int32) error {
 	return nil
 }
 
-func rightsOf(u *rights.User) proto.Rights {
-	switch {
-	case u.IsAdmin():
-		return proto.RightsAdmin
-	case u == rights.Reader():
-		return proto.RightsReader
-	}
-	return proto.RightsRules
-}
-
 func (c *conn) serveClients(i int32) error {
-	if !c.who.User().IsAdmin() {
+	u := c.who.User()
+	if !u.IsMonitor() {
 		return errNoAccess
 	}
 	c.startJob(&c.cheapJobs, func() {
+		list := c.cfg.Node.Clients(c.ctx)
+		if !u.IsAdmin() {
+			list.Secrets = nil
+		}
 		r := reply{flags: valid | done}
-		r.value, r.err = json.Marshal(c.cfg.Node.Clients(c.ctx))
+		r.value, r.err = json.Marshal(list)
+		c.awaitFinish(i, &r)
+	})
+	return nil
+}
+
+func (c *conn) serveRules(i int32) error {
+	u := c.who.User()
+	c.startJob(&c.cheapJobs, func() {
+		r := reply{flags: valid | done}
+		r.value, r.err = json.Marshal(u.Describe())
 		c.awaitFinish(i, &r)
 	})
 	return nil

@@ -37,6 +37,7 @@ func handlers() map[proto.Request_Verb]handler {
 		proto.Request_CLIENTS:  (*conn).serveClients,
 		proto.Request_WATCHERS: (*conn).serveWatchers,
 		proto.Request_REPORT:   (*conn).serveReport,
+		proto.Request_RULES:    (*conn).serveRules,
 		proto.Request_GETDIR:   (*conn).serveGetDir,
 		proto.Request_WALK:     (*conn).serveWalk,
 		proto.Request_LIST:     (*conn).serveWalk,

@@ -215,10 +215,17 @@ func requireVerb(verb proto.Request_Verb, serve endpoint) endpoint {
 	}
 }
 
-// requireWholeTree returns the endpoint for a handler whose answers describe the whole tree.
+// requireFigures returns the endpoint for a handler whose answers have figures about the whole tree.
+func requireFigures(h http.Handler) endpoint { return requireUser((*rights.User).SeesFigures, h) }
+
+// requireWholeTree returns the endpoint for a handler that only the readers of all files may use.
 func requireWholeTree(h http.Handler) endpoint {
+	return requireUser(func(u *rights.User) bool { return u.ListsAll("/") }, h)
+}
+
+func requireUser(isAllowed func(*rights.User) bool, h http.Handler) endpoint {
 	return func(rq *request) error {
-		if !rq.seesWholeTree() {
+		if !isAllowed(rq.who.User()) {
 			return errWholeTree
 		}
 		h.ServeHTTP(rq.w, rq.r)
@@ -297,6 +304,9 @@ func (rq *request) serveAccess() error {
 	}
 	return rq.send(allowed{path, rq.who.Name(), rq.may(rights.Read, path), rq.may(rights.Write, path), false})
 }
+
+// serveRules answers with the sender's own rules.
+func (rq *request) serveRules() error { return rq.send(rq.who.User().Describe()) }
 
 // mayDeleteDir reports whether the sender may delete a whole directory. It runs the permission check of
 // the real write, without writing.

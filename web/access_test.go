@@ -265,6 +265,7 @@ var asked = []struct {
 	{"DELETE /v1/drains/{path...}", "DELETE", "drains/services/web/a", "", access.Write},
 	{"GET /v1/prometheus-sd", "GET", "prometheus-sd", "", access.Read},
 	{"GET /v1/openapi.json", "GET", "openapi.json", "", access.Read},
+	{"GET /v1/rules", "GET", "rules", "", access.Read},
 	{"GET /v1/access", "GET", "access?path=/x", "", access.Read},
 	{"POST /v1/watches", "POST", "watches", watchList(), access.Read}, // it ends at once
 	{"GET /v1/watch", "HEAD", "watch", "", access.Read},               // GET would not end

@@ -26,12 +26,16 @@ const (
 	clientRowBytes  = 300
 )
 
-var errOnlyAdmins = permissionError(http.StatusForbidden, "only administrators see the clients")
+var errOnlyMonitors = permissionError(http.StatusForbidden, "only administrators and monitors see the clients")
 
 // serveClients answers with the busiest clients of all nodes.
 func (rq *request) serveClients() error {
-	if !rq.who.User().IsAdmin() {
-		return errOnlyAdmins
+	switch {
+	case rq.who.User().IsMonitor():
+	case rq.who.Name() == "":
+		return rq.denyAccess() // a browser then asks for a login
+	default:
+		return errOnlyMonitors
 	}
 	q := rq.parseQuery("by", "sort", "limit")
 	by, order, limit := q.choice("by", load.Groupings()), q.choice("sort", load.Orders()), q.limit(maxClientRows)
@@ -53,9 +57,9 @@ func (rq *request) serveClients() error {
 const busiestWithin = 500 * time.Millisecond
 
 // busiestClient describes the client that dominates the cluster's load, for health.Facts.Busiest. It
-// returns "" unless the sender is an administrator.
+// returns "" unless the sender is an administrator or a monitor.
 func (rq *request) busiestClient() string {
-	if !rq.who.User().IsAdmin() {
+	if !rq.who.User().IsMonitor() {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(rq.ctx, busiestWithin)

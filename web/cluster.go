@@ -110,7 +110,7 @@ func (rq *request) serveCluster() error {
 	if c.Health == down {
 		c.noteOutage()
 	}
-	c.Storage, c.Begins, c.Restricted = describeStorage(status), pastBegins(rq.cfg.Store.View(), status), !rq.seesWholeTree()
+	c.Storage, c.Begins, c.Restricted = describeStorage(status), pastBegins(rq.cfg.Store.View(), status), !rq.seesFigures()
 	if recoveryOf(status).On {
 		c.Journals = describeJournals(status, c.Nodes, rq.cfg.Node.Journals())
 	}

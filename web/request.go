@@ -148,5 +148,5 @@ func (rq *request) may(right rights.Right, path string) bool {
 	return ok
 }
 
-// seesWholeTree reports whether the sender may see figures about the whole tree.
-func (rq *request) seesWholeTree() bool { return rq.who.User().ListsAll("/") }
+// seesFigures reports whether the sender may see figures about the whole tree.
+func (rq *request) seesFigures() bool { return rq.who.User().SeesFigures() }

@@ -34,13 +34,14 @@ func (s *Server) addRoutes() {
 	}{
 		// Only requests with ?verbose get here; route answers the others.
 		{"GET /readyz", proto.Request_STATUS, (*request).serveReady},
-		{"GET /metrics", proto.Request_STATUS, requireWholeTree(s.metricsHandler())},
+		{"GET /metrics", proto.Request_STATUS, requireFigures(s.metricsHandler())},
 		{"GET /v1/cluster", proto.Request_STATUS, withoutQuery((*request).serveCluster)},
 		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
 		{"GET /v1/stats", proto.Request_STATUS, withoutQuery((*request).serveStats)},
 		{"GET /v1/openapi.json", proto.Request_GET, withoutQuery(assetEndpoint("openapi.json"))},
 		{"GET /v1/clients", proto.Request_CLIENTS, (*request).serveClients},
 		{"GET /v1/access", proto.Request_GET, (*request).serveAccess},
+		{"GET /v1/rules", proto.Request_RULES, withoutQuery((*request).serveRules)},
 
 		{"GET /v1/files/{path...}", proto.Request_GET, (*request).getFile},
 		{"PUT /v1/files/{path...}", proto.Request_SET, (*request).writeFile},
@@ -123,7 +124,7 @@ func savingRevision(pattern string, serve endpoint) endpoint {
 func keepsIdleSync(path string) bool {
 	switch path {
 	case "/readyz", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/clients", "/v1/access",
-		"/v1/stamp", "/v1/prometheus-sd":
+		"/v1/rules", "/v1/stamp", "/v1/prometheus-sd":
 		return true
 	}
 	return false

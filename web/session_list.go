@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/meta/owners"
+	"github.com/ha/doozer/internal/rights"
 )
 
 // This file builds the answer of GET /v1/sessions from a snapshot. Its size is bounded however many sessions
@@ -61,6 +62,8 @@ type listedPlace struct {
 	IsStopping bool `json:"stopping,omitempty"`
 	// LeftMS is how much of that time is left at least, if that is known.
 	LeftMS *int64 `json:"time_left_ms,omitempty"`
+	// MayEnd says that the sender may end the session of this holder, or the wait for this stopping one.
+	MayEnd bool `json:"may_end,omitempty"`
 	// Owner is the session of a holder, which the list of sessions may lack.
 	Owner *listedSession `json:"owner,omitempty"`
 }
@@ -74,6 +77,8 @@ type listedSession struct {
 	Awaits  lockPaths `json:"awaits"`
 	// Version changes with the number of files, and with each lock that the session holds or awaits.
 	Version string `json:"version"`
+
+	mayEnd bool // the session holds a lock, and the snapshot's user may end it
 }
 
 // lockPaths has the number of some locks, and the paths of the first ones.
@@ -95,10 +100,14 @@ func (rq *request) listSessions() error {
 	if err != nil {
 		return err
 	}
-	return rq.send(sessionList{
-		Rev: s.rev, MayEnd: rq.who.User().IsAdmin(),
-		Locks: s.selectLocks(filter, rq.cfg.Node.Now()), Sessions: s.selectSessions(filter),
-	})
+	locks := s.selectLocks(filter, rq.cfg.Node.Now())
+	for _, l := range locks.List {
+		for i := range l.Queue {
+			p := &l.Queue[i]
+			p.MayEnd = p.Owner != nil && p.Owner.mayEnd || p.IsStopping && rq.may(rights.Write, p.File)
+		}
+	}
+	return rq.send(sessionList{Rev: s.rev, MayEnd: rq.who.User().IsAdmin(), Locks: locks, Sessions: s.selectSessions(filter)})
 }
 
 // rowFilter selects the rows of a list by their texts. The zero value selects all.

@@ -50,8 +50,9 @@ type searchedSession struct {
 // recentSnapshot returns a snapshot of the present state. If local is true, it can be up to maxReuse old.
 func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
 	var user *rights.User
-	view := func() (visible.View, error) {
-		all, err := rq.presentView("/**", local)
+	var all store.View
+	view := func() (_ visible.View, err error) {
+		all, err = rq.presentView("/**", local)
 		rq.keep(rq.cfg.Store.KeptByView(all))
 		user = rq.who.User()
 		return visible.New(rq.ctx, all, user), err
@@ -74,6 +75,10 @@ func (rq *request) recentSnapshot(local bool) (*sessionSnapshot, error) {
 	s, err := readSnapshot(rq.endingWithClient(v), user, rq.cfg.Node.Now())
 	if err != nil {
 		return nil, err
+	}
+	for i := range s.sessions {
+		one := &s.sessions[i]
+		one.mayEnd = one.Holds.Count > 0 && user.MayEndSession(all, one.Session)
 	}
 	cache.Store(user, s)
 	time.AfterFunc(min(reuseFactor*time.Since(began), maxReuse), func() { cache.CompareAndDelete(user, s) })

@@ -84,11 +84,11 @@ func (s *sampler) copySamples() []sample {
 	return append([]sample{}, s.samples...)
 }
 
-// serveStats answers with the samples of the last minutes. A user that may not read the whole tree
-// gets none, because they also count the use of hidden files.
+// serveStats answers with the samples of the last minutes. They also count the use of hidden files, so only
+// monitors and the readers of the whole tree get any.
 func (rq *request) serveStats() error {
 	samples := []sample{}
-	if rq.seesWholeTree() {
+	if rq.seesFigures() {
 		samples = rq.stats.copySamples()
 	}
 	return rq.send(map[string]any{"every_ms": sampleEvery.Milliseconds(), "samples": samples})

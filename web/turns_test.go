@@ -56,7 +56,7 @@ var expensiveReads = []string{
 // cheapReads has requests that never wait for a turn in such a store.
 var cheapReads = []string{
 	"/readyz?verbose", "/metrics", "/v1/cluster", "/v1/health", "/v1/stats", "/v1/openapi.json", "/v1/access?path=/a",
-	"/v1/stamp", "/v1/files/large", "/v1/files/few", "/v1/files/services/web?limit=10", "/v1/walk?glob=/few/**&values=1",
+	"/v1/rules", "/v1/stamp", "/v1/files/large", "/v1/files/few", "/v1/files/services/web?limit=10", "/v1/walk?glob=/few/**&values=1",
 	"/v1/walk?glob=/services/**&limit=1", "/v1/elections/lock", "/v1/locks/few", "/v1/services?service=none", "/v1/watch",
 }
 

@@ -34,7 +34,7 @@ type Node interface {
 
 	// Status returns the state of the node, and its view of the members.
 	Status(ctx context.Context) (*proto.Status, error)
-	// Clients returns the busiest clients of all nodes. It is only for administrators.
+	// Clients returns the busiest clients of all nodes. It is only for administrators and monitors.
 	Clients(ctx context.Context) *proto.Load
 	// Watchers returns the watches of all nodes for a query with a revision, whoever may see them: see ListWatchers.
 	Watchers(ctx context.Context, q *proto.WatchersQuery) *proto.Watchers

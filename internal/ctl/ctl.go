@@ -230,6 +230,8 @@ const (
 	Timing   = "timing"    // the node's -fill and -prefer, written as flags
 	Journal  = "journal"   // the id of the node's journal, from which it can recover the tree
 	Knows    = "format"    // the highest mutation format that the node supports
+	// UserFormat is the highest format of users' files that the node reads: see rights.FileFormat.
+	UserFormat = "user-format"
 	// Locks is DurableLocks if the node has a journal, and grants or releases a lock only once that
 	// change is on disk. A recovery reads it in the stored tree.
 	Locks = "locks"

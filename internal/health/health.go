@@ -71,7 +71,7 @@ type Facts struct {
 	// Slots are the files of /ctl/cal.
 	Slots []Slot
 	// Busiest returns the client that causes most of the load, or "". It asks all nodes, so it is
-	// called only if a member is slow. It may be nil, and names clients only to administrators.
+	// called only if a member is slow. It may be nil, and names clients only to administrators and monitors.
 	Busiest func() string
 
 	// Waiting are nodes that serve no clients yet. Assess uses them only if Status is nil.

@@ -1,21 +1,15 @@
 package rights
 
 import (
-	"path"
-	"slices"
 	"strings"
 
 	"github.com/ha/doozer/internal/ctl"
-	"github.com/ha/doozer/internal/meta/lockqueue"
-	"github.com/ha/doozer/internal/meta/origin"
-	"github.com/ha/doozer/store"
 )
 
 // This file decides what users with rules may do below ctl.Dir.
 //
 // Sessions are for all users that may write something. Only the user that began a session may renew it.
-// The end of a session deletes all of its files, also those that other users may not write. So another user
-// may end it only if it has nothing but queue entries of locks that this user may write.
+// sessions.go says who may end it.
 // Users cannot list all sessions. A user sees a session's name only if the session owns a file that the
 // user may read.
 
@@ -124,45 +118,3 @@ func isSessionFile(path string) bool {
 	top, _ := ctl.CutTop(path)
 	return top == ctl.Sessions || top == ctl.Ended || strings.HasPrefix(path, sessionLeases)
 }
-
-// ownsSessionOf reports whether the user owns the session that step s changes: the session is new, or
-// the user was the last to write its file. It is true for steps that change no session. It is also true
-// for a session without a recorded author, which lasts until the session's first renewal in mutation
-// format 1 or later.
-func (u *User) ownsSessionOf(v store.View, s *store.Step) bool {
-	if u.IsAdmin() || s.Kind.IsCheck() {
-		return true
-	}
-	path := strings.TrimPrefix(s.Path, ctl.Links) // maps the file of a session's lease to the session's file
-	if !strings.HasPrefix(path, ctl.Sessions+"/") {
-		return true
-	}
-	f, _ := v.File(path)
-	author := origin.Of(f.Fields).Author
-	name, _, _ := strings.Cut(author, "@") // an author is name@address: see Login.Author
-	return author == "" || name == u.Name
-}
-
-// mayEndHolder reports whether s is one of the steps by which a transaction ends another user's session that
-// has only queue entries which u may write. u could delete these entries, so it may also take them in the
-// safe way, which gives their holder time to stop: see lockqueue.Revocation.
-func (u *User) mayEndHolder(v store.View, steps []store.Step, s *store.Step) bool {
-	file := strings.TrimPrefix(s.Path, ctl.Links)
-	ends := func(other store.Step) bool { return other.Kind == store.Del && other.Path == file }
-	if !store.IsSession(file) || !u.mayStep(s) || !slices.ContainsFunc(steps, ends) {
-		return false
-	}
-	entries := lockqueue.OnlyEntries(v, path.Base(file))
-	// Any user can tie a file to a session, so only the entries that the session's own user has written count.
-	isOutOfReach := func(entry string) bool { return u.rightFor(entry) < Write || writerOf(v, entry) != writerOf(v, file) }
-	return entries != nil && !slices.ContainsFunc(entries, isOutOfReach)
-}
-
-// writerOf returns the user who has last written a file, or "" if that was no user.
-func writerOf(v store.View, path string) string {
-	f, _ := v.File(path)
-	return UserOfAuthor(origin.Of(f.Fields).Author)
-}
-
-// UserOfAuthor returns the user in an author such as "user@10.0.0.7", or "" if it is only an address.
-func UserOfAuthor(author string) string { return author[:max(strings.IndexByte(author, '@'), 0)] }

@@ -79,18 +79,8 @@ func (u *User) extentBy(covers func(store.Glob, store.Range) (some, all bool), n
 	}
 
 	// The root contains ctl.Dir, in which every user can read some files, but not all.
-	allowed, denied := dir == "/" && need <= Read, dir == "/"
-	for r := range u.lastRulesFirst() {
-		some, all := covers(r.Glob, in)
-		if !some {
-			continue
-		}
-		allowed, denied = allowed || r.Right >= need, denied || r.Right < need
-		if all {
-			return extentOf(allowed, denied)
-		}
-	}
-	return extentOf(allowed, true)
+	possible, enough := u.outcomesIn(covers, in), outcomesWith(need)
+	return extentOf(possible&enough != 0 || dir == "/" && need <= Read, possible&^enough != 0 || dir == "/")
 }
 
 func extentOf(allowed, denied bool) Extent {
@@ -123,12 +113,7 @@ func (u *User) ListsAll(dir string) bool {
 	if u.IsAdmin() || u == reader || u == nobody {
 		return u != nobody
 	}
-	for r := range u.lastRulesFirst() {
-		if _, all := r.Glob.Below(dir); all || r.Right == None {
-			return all && r.Right >= Read
-		}
-	}
-	return false
+	return u.outcomesIn(store.Glob.In, store.Range{Dir: dir})&^outcomesWith(Read) == 0
 }
 
 // MaySearch reports whether a walk or a watch of a glob can find anything. If not, the request is

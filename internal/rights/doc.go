@@ -9,13 +9,13 @@
 //	write /app/web/**
 //	none /app/web/keys/**
 //
-// A line such as "@web" before the rules names a group. Its file has only rules, which come before those
-// of the user: see JoinGroups.
+// A line such as "@web" before the rules names a group. The user's own rules override those of its groups,
+// and groups.go says how several groups combine. file_format.go lists the lines that not every release reads.
 //
-// The last rule that covers a path decides. A rule covers the paths that its glob matches, and a denial (a
-// rule with "none") also covers all paths below those. Without such a rule the user may do nothing there.
-// Rules hold outside of ctl.Dir; what users may do below it follows from the rules for other paths: see
-// ctl.go.
+// In one file, the last rule that covers a path decides. A rule covers the paths that its glob matches,
+// and a denial (a rule with "none") also covers all paths below those. Without such a rule the user may do
+// nothing there. Rules hold outside of ctl.Dir; what users may do below it follows from the rules for other
+// paths: see ctl.go.
 //
 // The tree looks to a user as if hidden files did not exist. Package visible has this view. It uses Below
 // to skip whole directories. Searches through hidden files are throttled: they rest (sleep) for as long

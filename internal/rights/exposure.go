@@ -68,22 +68,26 @@ func FindExposure(users []*User, root string, files iter.Seq2[string, string]) *
 	target := "" // the new paths are at or below it
 	checked := make(map[string]bool)
 	for _, u := range users {
-		if u.IsAdmin() || IsGroup(u.Name) || !slices.ContainsFunc(u.rulesAt(root), isDenial) {
+		if u.IsAdmin() || IsGroup(u.Name) {
+			continue
+		}
+		atSource := u.narrowedTo(root)
+		if !atSource.hasDenial() {
 			continue
 		}
 		if target == "" {
 			target = commonTarget(files)
 		}
-		atSource, atTarget := u.rulesAt(root), u.rulesAt(target)
-		key := fmt.Sprint(atSource, atTarget)
+		atTarget := u.narrowedTo(target)
+		key := atSource.rulesKey() + "\n" + atTarget.rulesKey()
 		if checked[key] {
 			continue
 		}
 		checked[key] = true
 
 		for from, to := range files {
-			if denial := shieldOf(atSource, from); denial != nil && shieldOf(atTarget, to) == nil {
-				owner, _ := u.FindRule(denial)
+			if denial := atSource.shieldOf(from); denial != nil && atTarget.shieldOf(to) == nil {
+				owner, _ := atSource.FindRule(denial)
 				isReadable, _ := u.May(Read, to)
 				return &Exposure{u.Name, denial, owner.Name, from, to, topOf(denial, root, from, to), isReadable}
 			}
@@ -92,7 +96,10 @@ func FindExposure(users []*User, root string, files iter.Seq2[string, string]) *
 	return nil
 }
 
-func isDenial(r *Rule) bool { return r.Right == None }
+func (u *User) hasDenial() bool {
+	return slices.ContainsFunc(u.Rules, func(r Rule) bool { return r.Right == None }) ||
+		slices.ContainsFunc(u.joined, (*User).hasDenial)
+}
 
 // topOf returns Exposure.Top for a file that is copied or moved as a part of root.
 func topOf(denial *Rule, root, from, to string) string {
@@ -106,35 +113,46 @@ func topOf(denial *Rule, root, from, to string) string {
 	return to
 }
 
-// shieldOf returns the denial that shields a path, or nil. rules are in the order of precedence.
-func shieldOf(rules []*Rule, path string) (denial *Rule) {
+// shieldOf returns the denial that shields a path, or nil.
+func (u *User) shieldOf(path string) *Rule {
 	if ctl.Contains(path) { // no rule applies there
 		return nil
 	}
-	for _, r := range rules {
-		switch {
-		case denial != nil && isDenial(r), !r.Covers(path):
-		case isDenial(r):
-			denial = r
-		default:
-			return denial
-		}
+	if r := u.ruleFor(path); r != nil && r.Right == None && u.hasGrantFor(path) {
+		return r
 	}
 	return nil
 }
 
-// rulesAt returns the rules that may cover root or a path below it, in the order of precedence.
-func (u *User) rulesAt(root string) (rules []*Rule) {
-	for i := range slices.Backward(u.Rules) {
-		r := &u.Rules[i]
+// hasGrantFor reports whether any rule allows a path, even one that is overridden.
+func (u *User) hasGrantFor(path string) bool {
+	return slices.ContainsFunc(u.Rules, func(r Rule) bool { return r.Right != None && r.Covers(path) }) ||
+		slices.ContainsFunc(u.joined, func(group *User) bool { return group.hasGrantFor(path) })
+}
+
+// narrowedTo returns the user with only the rules and groups that may cover root or a path below it.
+func (u *User) narrowedTo(root string) *User {
+	narrow := &User{Name: u.Name, AddsUp: u.AddsUp}
+	for _, r := range u.Rules {
 		if some, _ := r.Glob.Below(root); some || r.Covers(root) {
-			rules = append(rules, r)
+			narrow.Rules = append(narrow.Rules, r)
 		}
 	}
-	for _, group := range slices.Backward(u.joined) {
-		rules = append(rules, group.rulesAt(root)...)
+	for _, group := range u.joined {
+		if g := group.narrowedTo(root); len(g.Rules) > 0 {
+			narrow.joined = append(narrow.joined, g)
+		}
 	}
-	return rules
+	return narrow
+}
+
+// rulesKey returns a text that is equal for users with the same lists of rules.
+func (u *User) rulesKey() string {
+	key := fmt.Append(nil, u.AddsUp, u.Rules)
+	for _, group := range u.joined {
+		key = fmt.Append(key, "\t", group.Rules)
+	}
+	return string(key)
 }
 
 // commonTarget returns the longest path at or below which all the new paths are.

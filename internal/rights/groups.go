@@ -2,10 +2,19 @@ package rights
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/ha/doozer/internal/sys/work"
 	"github.com/ha/doozer/store"
 )
+
+// The user's own rules come first. If none of them covers a path, each group has a say through its last rule
+// that covers the path. Groups add up: a denial wins, and otherwise the highest right.
+//
+// Stored users date from a release in which the last group with a say decided, and they must keep their
+// permissions. So the file of a user records the rule: User.AddsUp is true only with the line addsUpLine.
+// For most users both rules give the same permissions. Their files need no such line, and stay readable for
+// that release. "doozer user" adds the line just before a change would make the two rules differ.
 
 // JoinGroups gives a user the rules of its groups, which find returns. If find returns nil for one
 // of them, the user can do nothing, because that group may have had rules that deny something: see
@@ -26,42 +35,62 @@ func (u *User) JoinGroups(find func(group string) *User) {
 // do nothing: its Login has the user Nobody.
 func (u *User) MissingGroup() string { return u.missing }
 
-// ruleFor returns the rule that decides about a path, or nil: the last rule of the user that covers
-// it, or else of its groups. It avoids the iterator lastRulesFirst, because searches call ruleFor for
-// each file.
-func (u *User) ruleFor(path string) *Rule {
+// ruleFor returns the rule that decides about a path, or nil. It avoids iterators, because searches call
+// ruleFor for each file.
+func (u *User) ruleFor(path string) (decides *Rule) {
 	for i := len(u.Rules) - 1; i >= 0; i-- {
 		if r := &u.Rules[i]; r.Covers(path) {
 			return r
 		}
 	}
 	for i := len(u.joined) - 1; i >= 0; i-- {
-		if r := u.joined[i].ruleFor(path); r != nil {
+		switch r := u.joined[i].ruleFor(path); {
+		case r == nil:
+		case !u.AddsUp || r.Right == None:
 			return r
+		case decides == nil || r.Right > decides.Right:
+			decides = r
 		}
 	}
-	return nil
+	return decides
 }
 
-// lastRulesFirst yields the rules that apply to the user, in order of precedence: the user's own rules,
-// and then those of its groups, each list from last to first. A denial can come as two rules, so that
-// callers need to look only at the globs.
-func (u *User) lastRulesFirst() iter.Seq[*Rule] {
+// ownRules yields the rules in the file of a user or group, from last to first. A denial can come as two
+// rules, so that callers need to look only at the globs.
+func (u *User) ownRules() iter.Seq[*Rule] {
 	return func(yield func(*Rule) bool) {
-		rules := u.Rules
-		for left := len(u.joined); ; left-- {
-			for i := len(rules) - 1; i >= 0; i-- {
-				if r := &rules[i]; !yield(r) || r.below != nil && !yield(r.below) {
+		for i := range slices.Backward(u.Rules) {
+			if r := &u.Rules[i]; !yield(r) || r.below != nil && !yield(r.below) {
+				return
+			}
+		}
+	}
+}
+
+// allRules yields the ownRules of the user, and then those of its groups from last to first, each with the
+// user or group that has it.
+func (u *User) allRules() iter.Seq2[*User, *Rule] {
+	return func(yield func(*User, *Rule) bool) {
+		for owner, left := u, len(u.joined); ; owner, left = u.joined[left-1], left-1 {
+			for r := range owner.ownRules() {
+				if !yield(owner, r) {
 					return
 				}
 			}
 			if left == 0 {
 				return
 			}
-			rules = u.joined[left-1].Rules
 		}
 	}
 }
+
+// IsMonitor reports whether the user may see the cluster's clients, and all figures about its health.
+func (u *User) IsMonitor() bool {
+	return u.IsAdmin() || u.Monitor || slices.ContainsFunc(u.joined, (*User).IsMonitor)
+}
+
+// SeesFigures reports whether the user may see figures that also count hidden files, such as the tree's size.
+func (u *User) SeesFigures() bool { return u.IsMonitor() || u.ListsAll("/") }
 
 // quickSteps is how many steps of package work the rules may take for a read in the node's loop.
 const quickSteps = 64 << 10

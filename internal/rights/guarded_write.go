@@ -68,8 +68,14 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 	}
 
 	for i := range steps {
-		if !u.mayTake(v, &steps[i]) && !u.mayEndHolder(v, steps, &steps[i]) {
+		if u.mayTake(v, &steps[i]) {
+			continue
+		}
+		switch u.reachOfStep(v, steps, &steps[i]) {
+		case Nowhere:
 			return w.errorAt(i, u.explainDenial(v, steps, i))
+		case Somewhere:
+			return w.errorAt(i, errOtherFiles)
 		}
 	}
 	w.user, w.steps = u, steps

@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -19,12 +20,25 @@ func (u *User) DirectlyIn(r store.Range) Extent {
 	return extent
 }
 
-// readsAllParts reports whether several rules together let the user read a whole range. It subtracts
-// each allowing rule from the range, in order of precedence, and fails if a denying rule overlaps the
-// remainder.
+// readsAllParts reports whether several rules together let the user read a whole range.
 func (u *User) readsAllParts(r store.Range) bool {
-	undecided := []store.Range{r}
-	for rule := range u.lastRulesFirst() {
+	open, ok := u.undecidedParts([]store.Range{r})
+	undecided := open
+	for _, group := range slices.Backward(u.joined) {
+		if ok && u.AddsUp { // a denial also counts in the parts that another group allows
+			_, ok = group.undecidedParts(open)
+		}
+		if ok {
+			undecided, ok = group.undecidedParts(undecided)
+		}
+	}
+	return ok && len(undecided) == 0
+}
+
+// undecidedParts subtracts each allowing rule of one file from some ranges, in order of precedence. ok is
+// false if a denial overlaps the remainder.
+func (u *User) undecidedParts(undecided []store.Range) (_ []store.Range, ok bool) {
+	for rule := range u.ownRules() {
 		work.Count(work.Search * len(undecided))
 		var rest []store.Range
 		for _, part := range undecided {
@@ -33,14 +47,14 @@ func (u *User) readsAllParts(r store.Range) bool {
 			case !some:
 				rest = append(rest, part)
 			case rule.Right < Read:
-				return false
+				return nil, false
 			case !all:
 				rest = append(rest, subtractGlob(part, rule.Glob)...)
 			}
 		}
 		undecided = rest
 	}
-	return len(undecided) == 0
+	return undecided, true
 }
 
 // subtractGlob returns the parts of a range before and after the matches of a glob that overlaps it. It

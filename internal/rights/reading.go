@@ -82,8 +82,13 @@ func readSame(a, b *User, g store.Glob) bool {
 
 	// Only the rules that differ matter. All others are equal and in the same order, so they give the
 	// same result for each path that no differing rule matches.
-	ofA, ofB := differingRules(a.rulesNear(g), b.rulesNear(g))
-	return !slices.ContainsFunc(slices.Concat(ofA, ofB), func(r *Rule) bool { return !readAllOrNone(a, b, r.Glob) })
+	nearA, nearB := a.rulesNear(g), b.rulesNear(g)
+	differing := differingRules(nearA, nearB, a.AddsUp && b.AddsUp)
+	if a.AddsUp != b.AddsUp { // the way in which groups combine changes reads only where one of them denies
+		isHarmless := func(r ownedRule) bool { return r.Right != None || r.owner == a.Name }
+		differing = append(differing, slices.DeleteFunc(slices.Concat(nearA, nearB), isHarmless)...)
+	}
+	return !slices.ContainsFunc(differing, func(r ownedRule) bool { return !readAllOrNone(a, b, r.Glob) })
 }
 
 // readAllOrNone reports whether two users may both read all matches of a glob, or both none. If it
@@ -98,11 +103,17 @@ func readAllOrNone(a, b *User, g store.Glob) bool {
 	return extent != Somewhere && extent == b.Below(g.Dir())
 }
 
+// ownedRule is a rule with the name of the user or group that has it.
+type ownedRule struct {
+	*Rule
+	owner string
+}
+
 // rulesNear returns the rules that may match a path which a glob matches, the last one first.
-func (u *User) rulesNear(g store.Glob) (rules []*Rule) {
-	for r := range u.lastRulesFirst() {
+func (u *User) rulesNear(g store.Glob) (rules []ownedRule) {
+	for owner, r := range u.allRules() {
 		if mayMatchSame(r.Glob, g) && mayMatchSame(g, r.Glob) {
-			rules = append(rules, r)
+			rules = append(rules, ownedRule{r, owner.Name})
 		}
 	}
 	return rules
@@ -118,11 +129,12 @@ func mayMatchSame(g, other store.Glob) bool {
 	return some
 }
 
-// differingRules returns two lists of rules without their common beginning and end. Rules are the
-// same if they allow the same reads.
-func differingRules(a, b []*Rule) (ofA, ofB []*Rule) {
-	same := func(x, y *Rule) bool {
-		return (x.Right >= Read) == (y.Right >= Read) && x.Glob.String() == y.Glob.String()
+// differingRules returns the rules of two lists without their common beginning and end. Rules are the
+// same if they allow the same reads, and with byOwner, if they are also in the same file.
+func differingRules(a, b []ownedRule, byOwner bool) []ownedRule {
+	same := func(x, y ownedRule) bool {
+		return (x.Right >= Read) == (y.Right >= Read) && x.Glob.String() == y.Glob.String() &&
+			(!byOwner || x.owner == y.owner)
 	}
 	for len(a) > 0 && len(b) > 0 && same(a[0], b[0]) {
 		a, b = a[1:], b[1:]
@@ -130,5 +142,5 @@ func differingRules(a, b []*Rule) (ofA, ofB []*Rule) {
 	for len(a) > 0 && len(b) > 0 && same(a[len(a)-1], b[len(b)-1]) {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
-	return a, b
+	return slices.Concat(a, b)
 }

@@ -249,7 +249,7 @@ func randomUser(t *testing.T, r *rand.Rand) *User {
 
 	if n := r.IntN(len(u.Rules) + 1); n < len(u.Rules) { // the first ones are those of two groups
 		u.joined = []*User{{Rules: u.Rules[:n/2]}, {Rules: u.Rules[n/2 : n]}}
-		u.Rules = u.Rules[n:]
+		u.Rules, u.AddsUp = u.Rules[n:], r.IntN(2) == 0
 	}
 	return u
 }
@@ -271,7 +271,7 @@ func TestWrongFiles(t *testing.T) {
 	s, err := NewSecret("1", strings.Repeat("x", MinSecret))
 	assert.Equal(t, nil, err)
 	for text, want := range map[string]string{
-		"reads /a":                       `line 1: "reads" is not admin, secret, read, write or none`,
+		"reads /a":                       `line 1: "reads" is not admin, monitor, secret, read, write or none`,
 		"read":                           "line 1: ",
 		"\nread a":                       "line 2: ",
 		"read /ctl/**":                   "line 1: /ctl/** matches no file to which rules apply",

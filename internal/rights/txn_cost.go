@@ -27,7 +27,7 @@ func (u *User) checkCost(steps []store.Step) error {
 	}
 
 	stepsPerByte := 0
-	for r := range u.lastRulesFirst() {
+	for _, r := range u.allRules() {
 		if glob := r.Glob.String(); strings.ContainsAny(strings.TrimRight(glob, "*"), "*?") {
 			stepsPerByte += len(glob)/64 + 1
 		}

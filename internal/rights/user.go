@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -80,6 +81,10 @@ type User struct {
 	Secrets []Secret
 	Groups  []string // the user's groups, whose rules the user's own rules override
 	Rules   []Rule
+
+	Monitor bool                 // may see the cluster's clients and health: see IsMonitor
+	AddsUp  bool                 // the order of Groups does not count: see groups.go
+	Until   map[string]time.Time // the end of each membership that has a TTL, by the group's name
 
 	Rev int64 // the revision of the file
 
@@ -174,12 +179,16 @@ func (u *User) addLine(line string) error {
 	if IsGroup(line) {
 		return u.addGroup(line)
 	}
+	if line == addsUpLine {
+		u.AddsUp = true
+		return nil
+	}
 	word, rest, _ := strings.Cut(line, " ")
 	switch word {
-	case "admin":
-		u.Admin = true
+	case "admin", MonitorWord:
+		u.Admin, u.Monitor = u.Admin || word == "admin", u.Monitor || word == MonitorWord
 		if rest != "" {
-			return fmt.Errorf("unexpected %.40q after the word admin", rest)
+			return fmt.Errorf("unexpected %.40q after the word %s", rest, word)
 		}
 		return nil
 	case "secret":
@@ -190,7 +199,7 @@ func (u *User) addLine(line string) error {
 
 	right, err := ParseRight(word)
 	if err != nil {
-		return fmt.Errorf("%.40q is not admin, secret, read, write or none", word)
+		return fmt.Errorf("%.40q is not admin, monitor, secret, read, write or none", word)
 	}
 	rule, err := NewRule(right, strings.TrimSpace(rest))
 	u.Rules = append(u.Rules, rule)
@@ -199,9 +208,20 @@ func (u *User) addLine(line string) error {
 
 // addGroup reads a line that names a group. Later rules in a user's file override earlier ones, and the
 // user's own rules override those of its groups, so the groups must come first.
-func (u *User) addGroup(name string) error {
+func (u *User) addGroup(line string) error {
+	name, end, hasEnd := strings.Cut(line, untilWord)
 	if len(u.Rules) > 0 {
 		return fmt.Errorf("the group %.40s follows a rule: list the user's groups before its rules", name)
+	}
+	if _, hadEnd := u.Until[name]; (hasEnd || hadEnd) && slices.Contains(u.Groups, name) {
+		return fmt.Errorf("the group %.40s has an end, and is listed twice", name)
+	}
+	if hasEnd {
+		until, err := time.Parse(time.RFC3339, end)
+		if err != nil || until.Unix() <= 0 || until.UTC().Year() > 9999 {
+			return fmt.Errorf("%.40q is not a time such as 2030-01-31T18:00:00Z", end)
+		}
+		u.SetEnd(name, until)
 	}
 	u.Groups = append(u.Groups, name)
 	return CheckName(strings.TrimPrefix(name, ctl.GroupMark))
@@ -213,7 +233,7 @@ func (u *User) checkParts() error {
 	switch {
 	case len(u.Rules) > MaxRules:
 		return fmt.Errorf("%d rules, at most %d are allowed", len(u.Rules), MaxRules)
-	case IsGroup(u.Name) && (u.Admin || len(u.Secrets)+len(u.Groups) > 0):
+	case IsGroup(u.Name) && (u.Admin || u.AddsUp || len(u.Secrets)+len(u.Groups) > 0):
 		return errors.New("a group can have only rules")
 	case u.Admin && len(u.Groups) > 0:
 		return errors.New("an administrator may do everything, and is in no group")
@@ -227,7 +247,7 @@ func (u *User) checkParts() error {
 	return nil
 }
 
-// Text returns the content of the file. Parse returns an equal user for it.
+// Text returns the content of the file. Parse returns a user with the same permissions for it.
 func (u *User) Text() []byte {
 	text := []byte{}
 	if u.Admin {
@@ -236,8 +256,14 @@ func (u *User) Text() []byte {
 	for _, s := range u.Secrets {
 		text = fmt.Appendln(text, s)
 	}
+	if u.AddsUp && len(u.Groups) > 1 {
+		text = fmt.Appendln(text, addsUpLine)
+	}
 	for _, group := range u.Groups {
-		text = fmt.Appendln(text, group)
+		text = fmt.Appendln(text, u.Membership(group))
+	}
+	if u.Monitor {
+		text = fmt.Appendln(text, MonitorWord)
 	}
 	for _, r := range u.Rules {
 		text = fmt.Appendln(text, r)

@@ -107,7 +107,8 @@ var protocol = Table{[Limit]Info{
 	proto.Request_LOG:      {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_EXPOSURE: {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_PROGRESS: {Access: ReadAccess, Does: Manages, Revision: true, Repeatable: true},
-	proto.Request_CLIENTS:  {Access: WriteAccess, Does: Manages, Repeatable: true}, // only administrators
+	proto.Request_CLIENTS:  {Access: ReadAccess, Does: Manages, Repeatable: true}, // only administrators and monitors
+	proto.Request_RULES:    {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_WATCHERS: {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_REPORT:   {Access: ReadAccess, Does: Manages, Repeatable: true},
 	proto.Request_SAVED:    {Access: WriteAccess, Does: Manages, Repeatable: true},

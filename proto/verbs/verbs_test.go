@@ -29,11 +29,11 @@ func TestVerbWithoutARow(t *testing.T) {
 }
 
 // Writes need the right to write, and only those whose repetition has no effect may be sent twice. So does the
-// report of a journal, which makes writes durable, and the list of clients. The handler of DRAIN checks that
+// report of a journal, which makes writes durable. The handler of DRAIN checks that
 // right itself, because a dry run does not need it.
 func TestWritesAreGuarded(t *testing.T) {
 	for verb, info := range Protocol().All() {
-		isGuarded := info.Does == Writes || verb == proto.Request_SAVED || verb == proto.Request_CLIENTS
+		isGuarded := info.Does == Writes || verb == proto.Request_SAVED
 		assert.Equal(t, isGuarded && verb != proto.Request_DRAIN, info.Access == WriteAccess, verb)
 		if info.Does == Writes {
 			assert.Equal(t, verb == proto.Request_NOP || verb == proto.Request_REGISTER, info.Repeatable, verb)

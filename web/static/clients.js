@@ -1,4 +1,4 @@
-// The view of the busiest clients of all nodes. Only administrators get the list.
+// The view of the busiest clients of all nodes. Only administrators and monitors get the list.
 
 import { getJSON } from "./api.js";
 import { button } from "./button.js";
@@ -177,7 +177,7 @@ export class ClientsView {
       const isDenied = kindOf(err) === "permission";
       if (isDenied) this.hide(); // each further request would be a line in the audit log
       if (isRefusal(err)) this.#content.hidden = true;
-      this.#showProblem(isDenied ? "You are not permitted to see the clients: only administrators are." : explainRead(err, "the clients"));
+      this.#showProblem(isDenied ? "You are not permitted to see the clients: only administrators and monitors are." : explainRead(err, "the clients"));
       this.#logIn.hidden = !isDenied || login.user !== ""; // the node asks a user for no other password
     }
   }

@@ -23,6 +23,7 @@ import { plural } from "./value.js";
  * @property {boolean} [expires]
  * @property {boolean} [stopping]
  * @property {number} [time_left_ms]
+ * @property {boolean} [may_end]
  * @property {Session} [owner]
  */
 /** @typedef {{path: string, limit: number, holders: number, waiters: number, obstacles: number, omitted: number, queue: Place[]}} Lock */
@@ -62,7 +63,7 @@ export function rowsOfLock(lock, elapsed, say) {
       "In the queue": age === undefined ? "" : inUnits(age + elapsed),
       Value: { stored: value },
       Token: role === "holder" ? String(token) : "",
-      "": say ? buttonOf(path, place, say) : "",
+      "": say && place.may_end ? buttonOf(path, place, say) : "",
     };
     rows.push({ key: `${file} ${token}`, look: stopping ? "weak" : LOOKS[role], cells });
   }

@@ -157,7 +157,7 @@ export class ServicesView {
     }
 
     const { locks, sessions } = answer;
-    const say = answer.may_end && !problem ? (text) => this.#notify(text) : null;
+    const say = problem ? null : (text) => this.#notify(text);
     const rows = locks.list.flatMap((lock) => rowsOfLock(lock, problem ? 0 : Date.now() - asOf, say));
     this.#locks.showListed(rows, locks, "more lock");
     this.#sessions.showListed(sessions.list.map(rowOfSession), sessions, "more session");

@@ -16,8 +16,7 @@ func TestRepeatableVerbs(t *testing.T) {
 		cl := NewCall(verb)
 		cl.SetRev(5)
 		harmless := access.Read.Allows(verb) && verb != proto.Request_PEER && verb != proto.Request_DRAIN ||
-			verb == proto.Request_NOP || verb == proto.Request_SAVED || verb == proto.Request_CLIENTS ||
-			verb == proto.Request_REGISTER
+			verb == proto.Request_NOP || verb == proto.Request_SAVED || verb == proto.Request_REGISTER
 		assert.Equal(t, harmless, cl.repeatable(), verb)
 	}
 	renewal := NewCall(proto.Request_CHECKIN)

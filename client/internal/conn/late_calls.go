@@ -43,7 +43,7 @@ func (q *Request) kind(seen int64) callKind {
 		// its revision.
 		return longRead
 	case q.Msg.Until != nil && *q.Msg.Until <= seen, q.Verb == proto.Request_CLIENTS, q.Verb == proto.Request_STATUS,
-		q.Verb == proto.Request_EXPOSURE, q.Verb == proto.Request_WATCHERS:
+		q.Verb == proto.Request_EXPOSURE, q.Verb == proto.Request_WATCHERS, q.Verb == proto.Request_RULES:
 		return longRead
 	case q.info.Does != verbs.Reads, q.readsJournal(), q.Msg.Durable != nil, q.Msg.GetRev() > seen:
 		return neverLate

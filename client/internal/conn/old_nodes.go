@@ -31,7 +31,8 @@ func (c *Conn) OldNodeError() error {
 // rewriteForOldNode gives q a form that an old node serves correctly. It returns false if there is none.
 func (q *Request) rewriteForOldNode() bool {
 	switch q.Verb {
-	case proto.Request_LIST, proto.Request_FOLLOW, proto.Request_REGISTER, proto.Request_DRAIN, proto.Request_WATCHERS:
+	case proto.Request_LIST, proto.Request_FOLLOW, proto.Request_REGISTER, proto.Request_DRAIN, proto.Request_WATCHERS,
+		proto.Request_RULES:
 		return false
 	case proto.Request_COMMIT:
 		steps := slices.Clip(q.Msg.Steps)

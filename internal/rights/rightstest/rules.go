@@ -33,7 +33,11 @@ func (r Rules) May(path string, words ...string) bool {
 			(path == ctl.Name || path == ctl.Format || strings.HasPrefix(path, ctl.Nodes))
 	}
 
-	last := ""
+	return slices.Contains(words, r.lastWord(path))
+}
+
+// lastWord returns the word of the last rule that applies to a path outside of ctl.Dir, or "".
+func (r Rules) lastWord(path string) (last string) {
 	for rule := range strings.Lines(string(r)) {
 		word, glob, ok := strings.Cut(strings.TrimSpace(rule), " ")
 		for end := len(path); ok && end > 0; end = strings.LastIndex(path[:end], "/") {
@@ -42,7 +46,7 @@ func (r Rules) May(path string, words ...string) bool {
 			}
 		}
 	}
-	return slices.Contains(words, last)
+	return last
 }
 
 // expressions caches the regular expression of each glob. Tests use the same few globs for millions of

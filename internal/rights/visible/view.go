@@ -263,12 +263,12 @@ func (v View) lists(path string) bool {
 
 // HideStatus removes from a node's status what would tell a user about hidden files: the memory use, the
 // numbers of bytes, sessions, clients, watches, writes and refusals, and the quotas of directories that
-// the user may not read as a whole. It removes none of these if who.ListsAll("/").
+// the user may not read as a whole. It removes none of these if who.SeesFigures().
 func HideStatus(st *proto.Status, who *rights.User) {
-	if st.SessionUse != nil && !who.IsAdmin() {
-		st.SessionUse = &proto.SessionUse{Bytes: st.SessionUse.Bytes} // Only administrators learn the user.
+	if st.SessionUse != nil && !who.IsMonitor() {
+		st.SessionUse = &proto.SessionUse{Bytes: st.SessionUse.Bytes} // Only monitors learn the user.
 	}
-	if st.Rejections = hideRejections(st.Rejections, who); who.ListsAll("/") {
+	if st.Rejections = hideRejections(st.Rejections, who); who.SeesFigures() {
 		return
 	}
 	st.Bytes, st.MaxBytes, st.Sessions = 0, 0, 0
@@ -279,7 +279,7 @@ func HideStatus(st *proto.Status, who *rights.User) {
 	})
 }
 
-// hideRejections keeps the globs in which a user may write something. If who.ListsAll("/"), it sums up the others.
+// hideRejections keeps the globs in which a user may write something. If who.SeesFigures(), it sums up the others.
 func hideRejections(list []proto.Rejection, who *rights.User) (shown []proto.Rejection) {
 	var others proto.Rejection
 	for _, r := range list {
@@ -289,7 +289,7 @@ func hideRejections(list []proto.Rejection, who *rights.User) (shown []proto.Rej
 			others.Mirrors += r.Mirrors
 		}
 	}
-	if others.Mirrors > 0 && who.ListsAll("/") {
+	if others.Mirrors > 0 && who.SeesFigures() {
 		return append(shown, others)
 	}
 	return shown

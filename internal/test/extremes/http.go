@@ -51,6 +51,7 @@ var routes = map[string]route{
 	"GET /v1/openapi.json": {},
 	"GET /v1/stamp":        {},
 	"GET /v1/clients":      {kind: Refused, fields: "limit"},
+	"GET /v1/rules":        {},
 	"GET /v1/access":       {fields: "path! below"},
 
 	"GET /v1/files/{path...}":    {fields: "newer=rev wait" + readFields},

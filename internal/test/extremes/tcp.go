@@ -113,6 +113,7 @@ var verbs = map[string]struct {
 		s.Repeat(1024, func() { q.Value = binary.AppendUvarint(q.Value, uint64(s.Number())) })
 	}},
 	"CLIENTS": {Refused, func(*Source, *request) {}},
+	"RULES":   {Ordinary, func(*Source, *request) {}},
 	"SAVED":   {Refused, func(s *Source, q *request) { q.Rev, q.Value = new(s.Rev()), []byte(s.Text(64)) }},
 	"PEER":    {Refused, func(s *Source, q *request) { q.Value = s.Value() }},
 }

@@ -278,7 +278,7 @@ func Answer(conn *proto.Conn, req *proto.Request, me *Identity) (*proto.Hello, e
 		err = me.checkHello(hello)
 	}
 	if err == nil && hello.Want != NoLink {
-		err = me.checkTree(hello)
+		err = cmp.Or(me.checkTree(hello), me.checkUsers(hello))
 	}
 
 	// A caller that has dialed itself or a member of another cluster also gets a hello, from which it can

@@ -3,6 +3,8 @@ package handshake
 import (
 	"fmt"
 
+	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/supported"
 	"github.com/ha/doozer/proto"
 )
@@ -15,7 +17,8 @@ const (
 	helloVersion = 3
 
 	oldestVersion = 12 // the version of the release supported.Oldest
-	NewestVersion = 12 // the version of this release
+	usersVersion  = 13 // the first version whose nodes read rights.FileFormat
+	NewestVersion = 13 // the version of this release
 )
 
 // Version returns the version that this node and the one that sent h use, once each has accepted
@@ -44,4 +47,21 @@ func checkRelease(h *proto.Hello) error {
 		return &supported.TooOldError{Addr: h.Addr}
 	}
 	return err
+}
+
+// checkUsers returns an error if the node that sent h wants to join, but cannot read the file of a user. It would
+// deny what the other nodes allow. A registered node passes, because the quorum may depend on it.
+func (me *Identity) checkUsers(h *proto.Hello) error {
+	if me.Tree == nil || Version(h) >= usersVersion {
+		return nil
+	}
+	v := me.Tree()
+	if _, rev := v.Stat(ctl.NodeFile(h.Id, ctl.Addr)); rev > 0 {
+		return nil
+	}
+	if name := rights.FindNewFormat(v); name != "" {
+		return fmt.Errorf(`%.30s cannot read the permissions of %s: run "doozer user downgrade" with the doozer of %s`,
+			h.Via, name, me.Release)
+	}
+	return nil
 }

@@ -44,7 +44,7 @@ func TestCallerOfEachRelease(t *testing.T) {
 				_, called, answered := ask(t, caller, listener, hello)
 				if c.refusedAs == "" {
 					assert.Equal(t, []any{nil, nil, 1}, []any{called, answered, offers}, c)
-					assert.Equal(t, uint32(12), Version(hello), c)
+					assert.Equal(t, uint32(c.newest), Version(hello), c)
 					continue
 				}
 				want := "a:1 runs " + c.refusedAs + ": stop all nodes, or roll to 1.11.0 first"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ha/doozer/consensus"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/store"
 )
@@ -120,6 +121,7 @@ func NewFiles(me *handshake.Identity) []store.File {
 		NewFile(me.ID, ctl.Addr, me.Addr),
 		NewFile(me.ID, ctl.Hostname, hostname),
 		NewFile(me.ID, ctl.Knows, strconv.Itoa(store.Format)),
+		NewFile(me.ID, ctl.UserFormat, strconv.Itoa(rights.FileFormat)),
 		NewFile(me.ID, ctl.Version, me.Release),
 	}
 	if me.Journal != "" {

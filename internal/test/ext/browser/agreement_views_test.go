@@ -167,7 +167,7 @@ func (a *agreement) compareClients() {
 	a.user.visit("#clients")
 	a.user.untilSays("#clients .asof", "not permitted")
 	out, _ := commandAs(t, a.User, "clients").CombinedOutput()
-	assert.T(t, strings.Contains(string(out), "only administrators see the clients"), string(out))
+	assert.T(t, strings.Contains(string(out), "only administrators and monitors see the clients"), string(out))
 }
 
 // compareNodes compares the nodes while all run, after a random member has died, and after the spare has replaced it.

@@ -295,7 +295,7 @@ func (d *dailyWork) endLock() {
 
 	holder := fmt.Sprintf("[%d]@", os.Getpid())
 	d.user.untilSays("#services tr:not(.heading) .place a", holder)
-	d.user.until(texts("#services button"), []any{"Drain"}) // of the service: a user ends no sessions
+	d.user.until(texts("#services button"), []any{"Drain", "End session"}) // the user may write the lock
 	d.user.endStep("locks")
 	b.untilSays("#services tr:not(.heading) .place a", holder)
 	b.tabTo(b.eval(text("#services tr:not(.heading) .place a")).(string))
@@ -314,9 +314,9 @@ func (d *dailyWork) endLock() {
 	lock, err = session.Lock(ctx, "/app/migration")
 	assert.Equal(d.t, nil, err)
 	assert.Equal(d.t, nil, session.DelayExpiry(ctx, time.Hour))
-	b.press("End session")
-	b.press("End the session")
-	b.untilSays("#services .notice", "Its locks pass on within")
+	d.user.press("End session")
+	d.user.press("End the session")
+	d.user.untilSays("#services .notice", "Its locks pass on within")
 	_, ttl, err := d.db.TimeLeft(ctx, lock.Path())
 	assert.T(d.t, err == nil && ttl > time.Hour, ttl, err)
 	b.untilSays("#services .heading:has(.place) .look", "1 holder, 0 waiters")

@@ -138,7 +138,7 @@ func TestBrowserFollowsPermissions(t *testing.T) {
 	b.until(text("#members .content > .note"), "You are not permitted to see the charts: they need the permission to read all files.")
 	b.endStep("restricted")
 	b.visit("#clients")
-	b.until(text("#clients .asof"), "You are not permitted to see the clients: only administrators are.")
+	b.until(text("#clients .asof"), "You are not permitted to see the clients: only administrators and monitors are.")
 	b.until(texts("#clients button"), []any{})
 
 	b.visit("#/app/a")

@@ -77,6 +77,8 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	} {
 		refuses(admin, line)
 	}
+	refuses(reader, "user rule")
+	refuses(admin, "user rule reader monitor")
 	refuses(reader, "walk /app") // the node would deny an unknown verb to this user
 	for _, txn := range []*client.Txn{
 		new(client.Txn).Del(session, client.Clobber), new(client.Txn).Del(l.Path(), l.Token()),

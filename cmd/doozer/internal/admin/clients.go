@@ -25,7 +25,8 @@ var ClientsVerb = subcmd.Verb{
 	Name: "clients", Formats: "json",
 	Brief: "list the busiest clients of the cluster",
 	Help: `Lists each user and address by load: requests, plus one per 1,000 bytes. The
-list covers TCP, HTTP and etcd's port on all nodes. For administrators only.
+list covers TCP, HTTP and etcd's port on all nodes. For administrators and
+monitors: see "doozer help user".
 
     $ doozer clients
     USER  ADDRESS         REQ/S  IN/S   OUT/S  WATCHES  SESSIONS  REFUSED/S  ...
@@ -64,7 +65,7 @@ func (l *clientList) print(ctx context.Context, inv *subcmd.Invocation, _ []stri
 	list, err := inv.Client.Clients(ctx)
 	switch {
 	case errors.Is(err, client.ErrPermission):
-		return fmt.Errorf("only administrators see the clients: %w", err)
+		return fmt.Errorf("only administrators and monitors see the clients: %w", err)
 	case err != nil:
 		return err
 	}
@@ -122,12 +123,15 @@ func byteRateText(rate float64) string {
 // withBusiest sets f.Busiest, which asks the cluster for the client that causes most of the load, so
 // that the health verdict can name that client.
 func withBusiest(ctx context.Context, inv *subcmd.Invocation, f health.Facts) health.Facts {
-	if f.Status != nil && f.Status.Rights != "" && f.Status.Rights != proto.RightsAdmin {
-		return f // only administrators may list clients
+	if f.Status != nil && f.Status.Rights == proto.RightsReader {
+		return f // only administrators and monitors may list clients
 	}
 	f.Busiest = func() string {
 		ctx, cancel := inv.WithQuorumLimit(ctx, 2*inv.Timeouts.Node, context.DeadlineExceeded)
 		defer cancel()
+		if f.Status != nil && f.Status.Rights == proto.RightsRules && !isMonitor(ctx, inv) {
+			return "" // the audit log would record the attempt
+		}
 		list, err := inv.Client.Clients(ctx)
 		if err != nil {
 			return "" // the verdict then advises to run doozer clients, which explains the error

@@ -7,197 +7,149 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 )
 
-// If several groups of a user have a rule for a path, the last group decides. So one group can override
-// another, and revoke a permission. This file warns when a change to a user or group creates or removes
-// such an override.
+// Unless the file of a user says that its groups add up, the last group with a matching rule decides: see package
+// rights. This file finds the paths for which that makes a difference. There are three kinds of users:
+//
+//	the file says that the groups add up        nothing depends on their order
+//	it does not, and there is no difference     the same, and a change that would make one records it first
+//	it does not, and there is a difference      the user keeps the order until "doozer user upgrade"
 
-// groupRule is a rule of a group or a user.
-type groupRule struct {
-	group string
-	right rights.Right
-	glob  string
+// ruling is what a user may do at a path, and why.
+type ruling struct {
+	Right string `json:"right"`
+	Rule  string `json:"rule"`
+	Group string `json:"group"`
 }
 
-// String returns the rule for a message.
-func (r groupRule) String() string { return fmt.Sprintf(`"%s %s" of %s`, r.right, r.glob, r.group) }
+// String returns the ruling for a message.
+func (r ruling) String() string { return fmt.Sprintf(`"%s" of %s`, r.Rule, r.Group) }
 
-// override is a pair of rules from two groups of a user. The later rule reduces the permission that the
-// earlier rule grants.
-type override struct{ earlier, later groupRule }
-
-// overrideAt is an override with an example of a path to which it applies.
-type overrideAt struct {
-	override
-	path string
+// orderDifference is a pair of rules that decide about the same paths, and give different permissions.
+type orderDifference struct {
+	path           string // an example
+	ordered, added ruling
+	after          []string // the groups whose TTLs have to end first
 }
 
-// userSet has users and groups by their names.
-type userSet map[string]*rights.User
-
-// overrideOf returns the two rules involved if a user's permission for path comes from one group's rule
-// overriding that of an earlier group.
-func (all userSet) overrideOf(u *rights.User, path string) (o override, ok bool) {
-	isException := func(r rights.Rule) bool { return r.Covers(path) }
-	if slices.ContainsFunc(u.Rules, isException) {
-		return o, false
+// rulingAt returns the rule that decides about a path, or the zero ruling.
+func rulingAt(u *rights.User, path string) ruling {
+	_, rule := u.May(rights.Read, path)
+	if rule == nil {
+		return ruling{}
 	}
-	for _, name := range u.Groups {
-		if _, rule := all[name].May(rights.Read, path); rule != nil {
-			o = override{o.later, groupRule{name, rule.Right, rule.Glob.String()}}
-		}
-	}
-	return o, o.earlier.group != "" && o.later.right < o.earlier.right
+	owner, _ := u.FindRule(rule)
+	return ruling{rule.Right.String(), rule.String(), owner.Name}
 }
 
-// overridesOf returns the cases in which a rule of one of u's groups overrides that of an earlier group,
-// and so determines u's permission for some path. complete is false if the globs are too complex to find
-// them all.
-func (all userSet) overridesOf(u *rights.User) (found []overrideAt, complete bool) {
-	if u == nil || len(u.Groups) < 2 {
+// orderDifferences compares the two ways to combine the groups of a user: now, and after the end of each
+// membership that has a TTL. complete is false if the globs are too complex to find all differences.
+func (all userSet) orderDifferences(u *rights.User) (found []orderDifference, complete bool) {
+	if len(u.Groups) < 2 {
 		return nil, true
 	}
-	if slices.ContainsFunc(u.Groups, func(name string) bool { return all[name] == nil }) {
-		return nil, true // a user with a missing group has no permissions
+	rules := all.rulesOf(u.Groups...)
+	for _, r := range u.Rules {
+		rules = append(rules, groupRule{u.Name, r.Right, r.Glob.String()})
 	}
-	paths, complete := examplePaths(all.rulesOf(append([]string{u.Name}, u.Groups...)...))
-	for _, path := range paths {
-		if o, ok := all.overrideOf(u, path); ok && !hasOverride(found, o) {
-			found = append(found, overrideAt{o, path})
-		}
-	}
-	return found, complete
-}
+	paths, complete := examplePaths(rules)
 
-func hasOverride(list []overrideAt, o override) bool {
-	return slices.ContainsFunc(list, func(at overrideAt) bool { return at.override == o })
-}
-
-// rightOf returns what a user may do at a path.
-func (all userSet) rightOf(u rights.User, path string) rights.Right {
-	u.JoinGroups(func(name string) *rights.User { return all[name] })
-	if _, rule := u.May(rights.Read, path); rule != nil && u.MissingGroup() == "" {
-		return rule.Right
-	}
-	return rights.None
-}
-
-// rightPhrases says what users with a right may do.
-var rightPhrases = [...]string{rights.None: "may not read", rights.Read: "may only read", rights.Write: "may write"}
-
-// orderEffects describes where a change makes one of the named user's groups start or stop overriding
-// another. Each text is a sentence without its subject, the user's name.
-func orderEffects(before, after userSet, name string) (effects []string) {
-	old, _ := before.overridesOf(before[name])
-	now, complete := after.overridesOf(after[name])
-	for _, o := range now {
-		if !hasOverride(old, o.override) {
-			effects = append(effects, fmt.Sprintf("%s files such as %s: %s overrides %s",
-				rightPhrases[o.later.right], o.path, o.later, o.earlier))
-		}
-	}
-	for _, o := range old {
-		if right := after.rightOf(*after[name], o.path); right > o.later.right && right == o.earlier.right {
-			effects = append(effects, fmt.Sprintf("%s files such as %s: %s is no longer overridden by %s",
-				rightPhrases[right], o.path, o.earlier, o.later))
-		}
-	}
-	if !complete {
-		effects = append(effects, "may have other permissions than expected: the globs of the groups overlap in too "+
-			"many ways to compare them all (\"doozer can\" examines a path)")
-	}
-	return effects
-}
-
-// readConcerned returns the stored users and groups that the checks need for a change. It
-// leaves out invalid files, which grant nothing.
-func readConcerned(ctx context.Context, inv *subcmd.Invocation, changed []*rights.User) (userSet, error) {
-	globs := []string{ctl.GroupMark + "*"}
-	for _, u := range changed {
-		if rights.IsGroup(u.Name) {
-			globs = append(globs, "*") // read all users, since any of them may be in the group
-		} else {
-			globs = append(globs, u.Name)
-		}
-	}
-
-	all := make(userSet)
-	for _, glob := range globs {
-		for f, err := range inv.Client.OneFile().Walk(ctx, rights.FilePath(glob)) {
-			if err != nil {
-				return nil, err
-			}
-			if u, err := parseUser(strings.TrimPrefix(f.Path, ctl.Users+"/"), f.Value, f.Rev); err == nil {
-				all[u.Name] = u
+	seen := make(map[[2]ruling]bool)
+	for stage := u; ; {
+		ordered, added := *stage, *stage
+		ordered.AddsUp, added.AddsUp = false, true
+		ordered.JoinGroups(all.find)
+		added.JoinGroups(all.find)
+		ended := slices.DeleteFunc(slices.Clone(u.Groups), func(g string) bool { return slices.Contains(stage.Groups, g) })
+		for _, path := range paths {
+			if pair := [2]ruling{rulingAt(&ordered, path), rulingAt(&added, path)}; pair[0].Right != pair[1].Right && !seen[pair] {
+				seen[pair], found = true, append(found, orderDifference{path, pair[0], pair[1], ended})
 			}
 		}
+
+		end, ok := stage.NextEnd()
+		if !ok {
+			return found, complete
+		}
+		stage = stage.At(end)
 	}
-	return all, nil
 }
 
-// maxOrderWarnings limits the warnings about one change, and maxNamesShown the names in each.
-const (
-	maxOrderWarnings = 20
-	maxNamesShown    = 5
-)
-
-// orderWarnings returns a warning for each case in which the changed users or groups make one group's
-// rule start or stop overriding another group's rule. Each warning names the affected users.
-func orderWarnings(before userSet, changed []*rights.User) (warnings []string) {
-	after, names := before.withChanges(changed)
-	concerned := make(map[string][]string) // the names of the affected users, by effect
-	for _, name := range names {
-		for _, effect := range orderEffects(before, after, name) {
-			concerned[effect] = append(concerned[effect], name)
-		}
-	}
-
-	for effect, names := range concerned {
-		shown := strings.Join(names[:min(len(names), maxNamesShown)], ", ")
-		if len(names) > maxNamesShown {
-			shown += fmt.Sprintf(" and %d more", len(names)-maxNamesShown)
-		}
-		warnings = append(warnings, shown+" "+effect)
-	}
-	slices.Sort(warnings)
-	return warnings
+// orderCheck finds the users of a set that depend on the order of their groups.
+type orderCheck struct {
+	all userSet
+	// agree says for a list of groups that their order matters to no user. So a fleet costs one comparison.
+	agree map[string]bool
 }
 
-// saveAndWarn saves users or groups, unless that lifts a denial. It warns of the effects that the order
-// of groups has.
-func (c *userChange) saveAndWarn(ctx context.Context, changed ...*rights.User) error {
-	before, err := readConcerned(ctx, c.inv, changed)
+func newOrderCheck(all userSet) orderCheck { return orderCheck{all, make(map[string]bool)} }
+
+// keepsOrder reports whether the user's permissions depend on the order of its groups, or may do so.
+func (c orderCheck) keepsOrder(name string) bool {
+	u := c.all[name]
+	if u == nil || u.AddsUp || len(u.Groups) < 2 {
+		return false
+	}
+	differs := func(u *rights.User) bool {
+		found, complete := c.all.orderDifferences(u)
+		return len(found) > 0 || !complete
+	}
+	key := fmt.Sprint(u.Groups, u.Until)
+	if _, ok := c.agree[key]; !ok {
+		c.agree[key] = !differs(&rights.User{Groups: u.Groups, Until: u.Until})
+	}
+	return !c.agree[key] && (len(u.Rules) == 0 || differs(u))
+}
+
+// withAddingUp prepares a change of users or groups. It returns the users after the change, of which no further
+// one depends on the order of its groups. concerned has the sorted names of those that the change concerns.
+// marked has those among them whose files have to say from now on that their groups add up.
+func (all userSet) withAddingUp(changed []*rights.User) (after userSet, concerned, marked []string) {
+	after, concerned = all.withChanges(changed)
+	was, is := newOrderCheck(all), newOrderCheck(after)
+	for _, name := range concerned {
+		if is.keepsOrder(name) && !was.keepsOrder(name) {
+			u := *after[name]
+			u.AddsUp = true
+			after[name], marked = &u, append(marked, name)
+		}
+	}
+	return after, concerned, marked
+}
+
+// findOrdered returns the sorted names of those users that depend on the order of their groups.
+func findOrdered(ctx context.Context, inv *subcmd.Invocation, users []*rights.User) (names []string, err error) {
+	if !slices.ContainsFunc(users, func(u *rights.User) bool { return !u.AddsUp && len(u.Groups) > 1 }) {
+		return nil, nil
+	}
+	all, err := readConcerned(ctx, inv, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if after, names := before.withChanges(changed); !c.expose {
-		if err := checkDenials(before, after, names); err != nil {
-			return err
+	check := newOrderCheck(all)
+	for _, u := range users {
+		if all[u.Name] = u; check.keepsOrder(u.Name) {
+			names = append(names, u.Name)
 		}
 	}
-
-	for i, u := range changed {
-		if err = c.save(ctx, u); err != nil {
-			changed = changed[:i]
-			break
-		}
-	}
-	c.reportOrder(orderWarnings(before, changed))
-	return err
+	slices.Sort(names)
+	return names, nil
 }
 
-func (c *userChange) reportOrder(warnings []string) {
-	for _, warning := range warnings[:min(len(warnings), maxOrderWarnings)] {
-		c.inv.Warn("%s", warning)
+// maxNamesShown limits the names of users in a message.
+const maxNamesShown = 5
+
+// reportOrdered names the users that await "doozer user upgrade".
+func reportOrdered(inv *subcmd.Invocation, names []string) {
+	if len(names) == 0 {
+		return
 	}
-	if more := len(warnings) - maxOrderWarnings; more > 0 {
-		c.inv.Warn("and %d more of this kind", more)
+	shown := strings.Join(names[:min(len(names), maxNamesShown)], ", ")
+	if len(names) > maxNamesShown {
+		shown += fmt.Sprintf(" and %d more", len(names)-maxNamesShown)
 	}
-	if len(warnings) > 0 {
-		c.inv.Report(`of a user's groups, the last one with a rule for a path decides. ` +
-			`"doozer user join -at <place> <group> <name>" changes their order`)
-	}
+	inv.Report(`the groups of %s do not add up yet, because that would change permissions: `+
+		`"doozer user upgrade" shows the difference`, shown)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ha/doozer/cmd/doozer/internal/overlap"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -11,9 +12,22 @@ import (
 	"github.com/ha/doozer/internal/rights"
 )
 
-// The last rule decides, so a wide rule can lift a denial as a side effect. This file refuses such
-// changes. Two changes name the forbidden files themselves, and so are meant: the removal of the denial,
-// and an exception, which is a rule that matches only paths within the denial.
+// In one file the last rule decides, and a user's own rules override its groups. So a wide rule can lift a denial
+// as a side effect. This file finds such changes. Two changes name the forbidden files themselves, and so are
+// meant: the removal of the denial, and an exception, which is a rule that matches only paths within the denial.
+
+// groupRule is a rule of a group or a user.
+type groupRule struct {
+	group string
+	right rights.Right
+	glob  string
+}
+
+// String returns the rule for a message.
+func (r groupRule) String() string { return fmt.Sprintf(`"%s %s" of %s`, r.right, r.glob, r.group) }
+
+// userSet has users and groups by their names.
+type userSet map[string]*rights.User
 
 // checkDenials returns an error if the change from before to after lifts a denial for one of the named
 // users. A group counts as a user that has only the group's rules.
@@ -40,23 +54,25 @@ func (all userSet) withChanges(changed []*rights.User) (after userSet, concerned
 	return after, concerned
 }
 
-// joined returns a user with the rules of its groups. A missing user or group counts as one without rules.
-func (all userSet) joined(name string) *rights.User {
-	find := func(name string) *rights.User {
-		if u := all[name]; u != nil {
-			return u
-		}
-		return &rights.User{Name: name}
+// find returns a user or group. A missing one counts as one without rules.
+func (all userSet) find(name string) *rights.User {
+	if u := all[name]; u != nil {
+		return u
 	}
-	u := *find(name)
-	u.JoinGroups(find)
+	return &rights.User{Name: name}
+}
+
+// joined returns a user with the rules of its groups.
+func (all userSet) joined(name string) *rights.User {
+	u := *all.find(name)
+	u.JoinGroups(all.find)
 	return &u
 }
 
 // rulesOf returns the rules of some users and groups.
 func (all userSet) rulesOf(names ...string) (rules []groupRule) {
 	for _, name := range names {
-		for _, r := range all.joined(name).Rules {
+		for _, r := range all.find(name).Rules {
 			rules = append(rules, groupRule{name, r.Right, r.Glob.String()})
 		}
 	}
@@ -81,15 +97,15 @@ func examplePaths(rules []groupRule) (paths []string, complete bool) {
 func findLift(before, after userSet, name string) string {
 	was, is := before.joined(name), after.joined(name)
 	old := before.rulesOf(append([]string{name}, was.Groups...)...)
-	// The denials of a group that the user leaves still count, since the command does not name them.
-	rules := after.rulesOf(slices.Concat([]string{name}, is.Groups, was.Groups)...)
+	rules := after.rulesOf(append([]string{name}, is.Groups...)...)
 	denials := slices.DeleteFunc(slices.Clone(rules), func(r groupRule) bool { return r.right != rights.None })
-	isSame := slices.Equal(was.Groups, is.Groups) && slices.Equal(old, after.rulesOf(append([]string{name}, is.Groups...)...))
+	isSame := slices.Equal(was.Groups, is.Groups) && slices.Equal(old, rules)
 	if len(denials) == 0 || is.Admin || isSame {
 		return ""
 	}
 
 	paths, complete := examplePaths(slices.Concat(old, rules))
+	addsUp := sync.OnceValue(func() bool { return !newOrderCheck(after).keepsOrder(name) })
 	for _, d := range denials {
 		denial, _ := rights.NewRule(d.right, d.glob) // it comes from a valid rule
 		for _, path := range paths {
@@ -99,8 +115,11 @@ func findLift(before, after userSet, name string) string {
 			}
 			mayBefore, _ := was.May(grant.Right, path)
 			isWide := slices.ContainsFunc(paths, func(p string) bool { return grant.Covers(p) && !denial.Covers(p) })
-			if isWide && !(mayBefore && slices.Contains(old, d)) {
-				owner, _ := is.FindRule(grant)
+			if !isWide || mayBefore && slices.Contains(old, d) {
+				continue
+			}
+			// Where groups add up, only the denial's own group can have lifted it, and that group is checked itself.
+			if owner, _ := is.FindRule(grant); owner == is || !rights.IsGroup(d.group) || !addsUp() {
 				return fmt.Sprintf("%s could %s files such as %s: %s would lift %s",
 					name, grant.Right, path, groupRule{owner.Name, grant.Right, grant.Glob.String()}, d)
 			}

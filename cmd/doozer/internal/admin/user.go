@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
@@ -21,18 +22,21 @@ import (
 // UserVerb is "doozer user".
 var UserVerb = subcmd.Verb{
 	Name: "user", Args: "[<change> <name> ...]", Max: -1, Formats: "json", Durable: true,
-	Force: "remove a secret that is in use, or allow a directory's path",
+	Force: "do not ask, or allow a directory's path",
 	Brief: "manage users, groups and permissions",
 	Help: `Manages users and access rules (ACLs). Needs an administrator or
-DOOZER_RWSECRET. Changes apply at once, also to open connections:
+DOOZER_RWSECRET, except for your own rules. Changes apply at once, also to open
+connections:
 
-  user add <name> [<group>]... [<permission> <glob>]...
+  user add <name> [<group>]... [monitor] [<permission> <glob>]...
       create a user, and print its name and secret, only this once
-  user rule <name> [<permission> <glob>]
+  user rule <name> [<permission> <glob> | monitor]
       add a rule, and print all. The last matching rule wins. A rule that
       exists keeps its place, unless -at moves it
-  user rule <name> remove <glob>
+  user rule <name> remove <glob> | remove monitor
       remove a rule
+  user rule
+      print your own rules, with those of your groups
   user secret <name>
       add a second secret, and print it
   user secret <name> remove [id]
@@ -42,11 +46,16 @@ DOOZER_RWSECRET. Changes apply at once, also to open connections:
   user list [name]
       list all users and groups, or one
   user join <group> <name>..., user leave <group> <name>...
-      add users to a group, or remove them
+      add users to a group, with -ttl for a limited time, or remove them
+  user upgrade [name]...
+      let the groups of users add up that still apply in their order
+  user downgrade
+      remove all that nodes of the previous release cannot read
 
 <permission> is read, write (which includes read) or none. The default is none.
-A denial (none) also covers all below its path. Quote globs. -save writes a
-client file, which is all that a program needs:
+A denial (none) also covers all below its path. Quote globs. monitor shows the
+cluster's clients, health and metrics, and no file. -save writes a client file,
+which is all that a program needs:
 
     $ doozer user add deploy read '/app/**' write '/app/web/**' -save deploy
     $ doozer user rule deploy none '/app/web/keys/**'
@@ -61,11 +70,12 @@ with add, rule, list and remove:
     $ doozer user add @web read '/web/**'
     $ doozer user add web1 @web write '/web/1/**' -save web1
 
-- Groups apply in the order joined, and the user's own rules last. A change
-  warns if one group overrides another. "user join -at 1" puts a group first.
-- Exit status 5: a wider rule or group would lift a denial, and -expose is not
-  given. Or the secret to remove is in use: a client is connected with it, or
-  it is the one that was used last.
+- Groups add up: a denial wins, and otherwise the highest permission. The user's
+  own rules override its groups.
+- upgrade and downgrade print each permission that would change, and ask.
+- Exit status 5: a wider rule would lift a denial, and -expose is not given. Or
+  the secret to remove is in use: a client is connected with it, or it is the
+  one that was used last.
 - add is safe to repeat for a group, and for a user with -save or -secret: it
   changes nothing, and later rules stay. It exits with 5 if the user lacks one
   of the rules or that secret. A random secret is never printed again.
@@ -76,8 +86,9 @@ with add, rule, list and remove:
 		var c userChange
 		fs.BoolVar(&c.admin, "admin", false, "with add: grant all permissions")
 		fs.BoolVar(&c.expose, "expose", false, "make the change even if it lifts a denial")
-		fs.IntVar(&c.place, "at", 0,
-			"with rule and join: the `position` of the rule or group, from 1 (default: the last)")
+		fs.IntVar(&c.place, "at", 0, "with rule: the `position` of the rule, from 1 (default: the last)")
+		fs.Var(subcmd.LimitFlag(&c.ttl), "ttl", "with join: end the membership after this `time`, as in 8h")
+		fs.BoolVar(&c.isDryRun, "dry-run", false, "with upgrade and downgrade: print the differences, and change nothing")
 		fs.StringVar(&c.secretFile, "secret", "",
 			"with add and secret: read the secret from this `file`, or - for standard input (default: random)")
 		fs.StringVar(&c.saveTo, "save", "",
@@ -96,17 +107,19 @@ func completeUser(c *subcmd.Completing, args []string, word string) []string {
 	}
 	switch {
 	case len(args) == 0:
-		return []string{"add", "join", "leave", "list", "remove", "rule", "secret"}
+		return []string{"add", "downgrade", "join", "leave", "list", "remove", "rule", "secret", "upgrade"}
 	case len(args) == 1 && (args[0] == "join" || args[0] == "leave"):
 		return groups()
-	case args[0] == "join", args[0] == "leave":
+	case args[0] == "downgrade":
+		return nil
+	case args[0] == "join", args[0] == "leave", args[0] == "upgrade":
 		return slices.DeleteFunc(userOrGroup(c, word), rights.IsGroup)
 	case len(args) == 1 && args[0] != "add":
 		return userOrGroup(c, word)
 	case len(args) == 2 && args[0] == "secret":
 		return []string{"remove"}
 	case args[0] == "rule" && len(args) == 2:
-		return append(rules, "remove")
+		return append(rules, rights.MonitorWord, "remove")
 	case args[0] == "rule" && len(args) == 3, args[0] == "add" && slices.Contains(rules, args[len(args)-1]):
 		return subcmd.TreePath(c, word)
 	case args[0] == "add" && len(args) > 1:
@@ -160,9 +173,13 @@ type userInfo struct {
 	User    string   `json:"user"`
 	Admin   bool     `json:"admin,omitempty"`
 	Secrets []string `json:"secrets"`           // the ids of the secrets
-	Groups  []string `json:"groups,omitempty"`  // the groups' rules apply before the user's own
+	Groups  []string `json:"groups,omitempty"`  // the user's own rules override these groups
 	Missing string   `json:"missing,omitempty"` // a group that does not exist, so the user can do nothing
 	Rules   []string `json:"rules"`
+
+	Monitor bool                 `json:"monitor,omitempty"`
+	Until   map[string]time.Time `json:"until,omitempty"`   // the end of each membership with a TTL, by the group
+	Ordered bool                 `json:"ordered,omitempty"` // in a list: the user awaits "doozer user upgrade"
 }
 
 func newUserInfo(u *rights.User) userInfo {
@@ -172,16 +189,26 @@ func newUserInfo(u *rights.User) userInfo {
 		Secrets: []string{},
 		Groups:  u.Groups,
 		Missing: u.MissingGroup(),
-		Rules:   []string{},
+		Rules:   u.RuleTexts(),
+		Monitor: u.Monitor,
+		Until:   u.Until,
 	}
 
 	for _, s := range u.Secrets {
 		info.Secrets = append(info.Secrets, s.ID)
 	}
-	for _, r := range u.Rules {
-		info.Rules = append(info.Rules, r.String())
-	}
 	return info
+}
+
+// linesBeforeRules returns the user's groups with their ends, and the word monitor if the user has it.
+func linesBeforeRules(u *rights.User) (lines []string) {
+	for _, group := range u.Groups {
+		lines = append(lines, u.Membership(group))
+	}
+	if u.Monitor {
+		lines = append(lines, rights.MonitorWord)
+	}
+	return lines
 }
 
 // listUsers prints one user, one group with its users, or all.
@@ -199,14 +226,23 @@ func listUsers(ctx context.Context, inv *subcmd.Invocation, args []string) error
 		users = append(users, u)
 	}
 
+	if errors.Is(err, client.ErrPermission) {
+		return fmt.Errorf(`%w. Only administrators list users: "doozer user rule" prints your own rules`, err)
+	} else if err != nil {
+		return err
+	}
+	ordered, err := findOrdered(ctx, inv, users)
 	if err != nil {
 		return err
 	}
+	defer reportOrdered(inv, ordered)
+
 	t := inv.NewTable("USER", "SECRETS", "RULES")
 	for _, u := range users {
 		info := newUserInfo(u)
+		_, info.Ordered = slices.BinarySearch(ordered, u.Name)
 
-		rules := slices.Concat(info.Groups, info.Rules)
+		rules := slices.Concat(linesBeforeRules(u), info.Rules)
 		switch {
 		case u.Admin:
 			rules = []string{"administrator"}
@@ -219,13 +255,13 @@ func listUsers(ctx context.Context, inv *subcmd.Invocation, args []string) error
 	return nil
 }
 
-// printRules prints the groups and rules of a user in their order.
+// printRules prints the groups and rules of a user.
 func printRules(inv *subcmd.Invocation, u *rights.User) error {
 	if inv.Format == subcmd.InJSON {
 		return inv.PrintJSON(newUserInfo(u))
 	}
-	for _, group := range u.Groups {
-		fmt.Fprintln(inv.Out, group)
+	for _, line := range linesBeforeRules(u) {
+		fmt.Fprintln(inv.Out, line)
 	}
 	for i, r := range u.Rules {
 		fmt.Fprintf(inv.Out, "%d  %s\n", i+1, r)
@@ -367,8 +403,7 @@ func printCan(ctx context.Context, inv *subcmd.Invocation, args []string) error 
 	return d.print(inv, d.explain(u))
 }
 
-// printOwnRight prints whether the current user has a permission for a path. It asks the node, because
-// users cannot read their own rules.
+// printOwnRight prints whether the current user has a permission for a path. The node decides.
 func printOwnRight(
 	ctx context.Context, inv *subcmd.Invocation, has proto.Rights, need rights.Right, path string,
 ) (err error) {
@@ -390,7 +425,7 @@ func printOwnRight(
 	if has != proto.RightsRules {
 		return d.print(inv, "you have read-only access")
 	}
-	return d.print(inv, "by your rules, which only an administrator can list")
+	return d.print(inv, `by your rules, which "doozer user rule" prints`)
 }
 
 // print prints the answer with its reason, and returns errMayNot for a no.

@@ -15,7 +15,6 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/rights"
 	"github.com/ha/doozer/internal/text/textfile"
 )
@@ -26,14 +25,17 @@ type userChange struct {
 	admin      bool
 	expose     bool
 	place      int
+	ttl        time.Duration
+	isDryRun   bool
 	secretFile string
 	saveTo     string
 	urls       string
 }
 
-const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [<permission> <glob>]... | " +
-	"rule <name> [<permission> <glob> | remove <glob>] | " +
-	"secret <name> [remove [id]] | remove <name> | join <group> <name>... | leave <group> <name>...]"
+const usageOfUser = "usage: doozer user [list [name] | add <name> [<group>]... [monitor] [<permission> <glob>]... | " +
+	"rule [<name> [<permission> <glob> | monitor | remove <glob>]] | " +
+	"secret <name> [remove [id]] | remove <name> | join <group> <name>... | leave <group> <name>... | " +
+	"upgrade [name]... | downgrade]"
 
 func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	c.inv = inv
@@ -55,10 +57,18 @@ func (c *userChange) run(ctx context.Context, inv *subcmd.Invocation, args []str
 		return c.remove(ctx, args[0])
 	case (what == "join" || what == "leave") && len(args) > 1:
 		return c.changeGroup(ctx, args[0], args[1:], what == "join")
+	case what == "upgrade":
+		return c.upgrade(ctx, args)
+	case what == "downgrade" && len(args) == 0:
+		return c.downgrade(ctx)
+	case what == "rule" && (len(args) == 0 || len(args) == 1 && isOwnAndHidden(ctx, inv, args[0])):
+		return printOwnRules(ctx, inv)
 	case what == "rule" && len(args) > 3:
 		return subcmd.UsageError("there are words after the glob: quote it, so that the shell does not expand it")
 	case what == "rule" && len(args) == 1:
 		change = func(u *rights.User) error { return printRules(inv, u) }
+	case what == "rule" && args[len(args)-1] == rights.MonitorWord && (len(args) == 2 || args[1] == "remove"):
+		change = func(u *rights.User) error { return c.setMonitor(ctx, u, len(args) == 2) }
 	case what == "rule" && len(args) == 3:
 		change = func(u *rights.User) error { return c.changeRule(ctx, u, args[1], args[2]) }
 	case what == "secret" && len(args) == 1:
@@ -81,8 +91,14 @@ func (c *userChange) checkFlags(what string, args []string) error {
 	switch {
 	case c.admin && what != "add":
 		return subcmd.UsageError("-admin is only for user add")
-	case c.place != 0 && what != "rule" && what != "join":
-		return subcmd.UsageError("-at is only for user rule and user join")
+	case c.place != 0 && (what == "join" || what == "leave"):
+		return subcmd.UsageError("groups add up, and have no order: leave out -at")
+	case c.place != 0 && (what != "rule" || slices.Index(args, rights.MonitorWord) > 0):
+		return subcmd.UsageError("-at is only for user rule with a glob")
+	case c.ttl != 0 && what != "join":
+		return subcmd.UsageError("-ttl is only for user join")
+	case c.isDryRun && what != "upgrade" && what != "downgrade":
+		return subcmd.UsageError("-dry-run is only for user upgrade and user downgrade")
 	case c.secretFile != "" && what != "add" && what != "secret":
 		return subcmd.UsageError("-secret is only for user add and user secret")
 	case c.saveTo != "" && what != "add" && (what != "secret" || len(args) > 1):
@@ -96,12 +112,13 @@ func (c *userChange) checkFlags(what string, args []string) error {
 }
 
 // add creates a user or group. words lists its groups first, and then its rules as pairs of a permission
-// and a glob.
+// and a glob. The word monitor can stand anywhere.
 func (c *userChange) add(ctx context.Context, name string, words []string) error {
 	if err := checkUserName(name); err != nil {
 		return err
 	}
-	u := &rights.User{Name: name, Admin: c.admin}
+	u := &rights.User{Name: name, Admin: c.admin, Monitor: slices.Contains(words, rights.MonitorWord)}
+	words = slices.DeleteFunc(slices.Clone(words), func(word string) bool { return word == rights.MonitorWord })
 	for ; len(words) > 0 && rights.IsGroup(words[0]); words = words[1:] {
 		if _, err := readUser(ctx, c.inv, words[0]); err != nil {
 			return err
@@ -118,8 +135,8 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 		}
 		u.Rules = append(u.Rules, r)
 	}
-	if c.admin && len(u.Rules) > 0 {
-		return subcmd.UsageError("an administrator may do everything, and has no rules")
+	if c.admin && (len(u.Rules) > 0 || u.Monitor) {
+		return errAdminRules
 	}
 
 	if rights.IsGroup(name) && c.secretFile+c.saveTo != "" {
@@ -141,7 +158,7 @@ func (c *userChange) add(ctx context.Context, name string, words []string) error
 			return err
 		}
 	} else {
-		if err := c.saveAndWarn(ctx, u); err != nil {
+		if err := c.saveChecked(ctx, u); err != nil {
 			return err
 		}
 		printRules(c.inv, u)
@@ -211,10 +228,28 @@ func (c *userChange) changeRule(ctx context.Context, u *rights.User, right, glob
 	if u.Rules = others; len(u.Rules) > rights.MaxRules {
 		return cli.Usagef("a %s has at most %d rules", kindOfUser(u.Name), rights.MaxRules)
 	}
-	if err := c.saveAndWarn(ctx, u); err != nil {
+	if err := c.saveChecked(ctx, u); err != nil {
 		return err
 	}
 	c.warnOfMissingFile(ctx, rule)
+	return printRules(c.inv, u)
+}
+
+var errAdminRules = subcmd.UsageError("an administrator may do everything, and has no rules")
+
+// setMonitor gives the permission monitor to a user or group, or takes it away.
+func (c *userChange) setMonitor(ctx context.Context, u *rights.User, is bool) error {
+	switch {
+	case is && u.Admin:
+		return errAdminRules
+	case !is && !u.Monitor:
+		return fmt.Errorf(`%s has no rule monitor ("doozer user rule %[1]s" prints all): %w`, u.Name, client.ErrNoEnt)
+	case is != u.Monitor:
+		u.Monitor = is
+		if err := c.save(ctx, u, nil); err != nil {
+			return err
+		}
+	}
 	return printRules(c.inv, u)
 }
 
@@ -272,7 +307,7 @@ func (c *userChange) removeSecret(ctx context.Context, u *rights.User, args []st
 	}
 	removed := u.Secrets[i].ID
 	u.Secrets = slices.Delete(u.Secrets, i, i+1)
-	if err := c.save(ctx, u); err != nil {
+	if err := c.save(ctx, u, nil); err != nil {
 		return err
 	}
 	return c.inv.PrintLine(newUserInfo(u), "removed the secret %s of %s; %s is valid", removed, u.Name, u.Secrets[0].ID)
@@ -325,7 +360,7 @@ func (c *userChange) addSecret(ctx context.Context, u *rights.User) error {
 		return validate.Error(err.Error())
 	}
 	u.Secrets = append(u.Secrets, entry)
-	return c.deliverSecret(ctx, u, entry.ID, plain, func() error { return c.saveAndWarn(ctx, u) })
+	return c.deliverSecret(ctx, u, entry.ID, plain, func() error { return c.saveChecked(ctx, u) })
 }
 
 // deliverSecret calls saveUser, and prints a secret of the user, or with -save puts it into a client file.
@@ -393,89 +428,4 @@ func newSecretID(u *rights.User, now time.Time) string {
 		id += now.UTC().Format("T15.04.05")
 	}
 	return id
-}
-
-// save writes the file of a user, unless it has changed since it was read. A new user has the
-// revision client.Missing.
-func (c *userChange) save(ctx context.Context, u *rights.User) error {
-	path, text := rights.FilePath(u.Name), u.Text()
-	if _, err := rights.Parse(u.Name, text); err != nil {
-		return validate.Error(u.Name + ": " + err.Error())
-	}
-
-	_, err := c.inv.Writer().Set(ctx, path, u.Rev, text)
-	if errors.Is(err, client.ErrOutcomeUnknown) { // find out the outcome, or a new secret might be lost
-		_, err = c.inv.Writer().Settle(ctx, path, u.Rev, text)
-	}
-	if errors.Is(err, client.ErrOutcomeUnknown) {
-		return err // an unknown outcome can also match ErrRevMismatch, although the write may have happened
-	}
-	return changedMeanwhile(u.Name, err)
-}
-
-// changedMeanwhile turns a revision mismatch into an error that says that another administrator has
-// changed the named user. It returns other errors unchanged.
-func changedMeanwhile(name string, err error) error {
-	if errors.Is(err, client.ErrRevMismatch) {
-		return subcmd.Mismatchf("another administrator has just changed %s: look at the user again, and repeat the command",
-			name)
-	}
-	return err
-}
-
-// changeGroup adds users to a group, or removes them from it, and prints the group with its users.
-func (c *userChange) changeGroup(ctx context.Context, group string, names []string, add bool) error {
-	if !rights.IsGroup(group) {
-		return cli.Usagef("%.80s is not the name of a group: group names begin with %s", group, ctl.GroupMark)
-	}
-	if add {
-		if _, err := readUser(ctx, c.inv, group); err != nil {
-			return err
-		}
-	}
-
-	var changed []*rights.User // all users are validated before any is saved
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		u, err := readUser(ctx, c.inv, name)
-		if err != nil {
-			return err
-		}
-		if present := slices.Index(u.Groups, group) + 1; (present > 0) == add && (c.place == 0 || c.place == present) {
-			continue
-		}
-		u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
-		if last := len(u.Groups) + 1; c.place < 0 || c.place > last {
-			return cli.Usagef("invalid -at %d for the groups of %s: use a position from 1 to %d", c.place, name, last)
-		} else if add {
-			u.Groups = slices.Insert(u.Groups, cmp.Or(c.place, last)-1, group)
-		}
-		if _, err := rights.Parse(name, u.Text()); err != nil {
-			return validate.Error(name + ": " + err.Error())
-		}
-		changed = append(changed, u)
-	}
-
-	if err := c.saveAndWarn(ctx, changed...); err != nil {
-		return err
-	}
-
-	err := listUsers(ctx, c.inv, []string{group})
-	if len(changed) > 0 && !add && errors.Is(err, client.ErrNoEnt) {
-		return nil // the users have left a deleted group, so there is no group to print
-	}
-	return err
-}
-
-// checkUnused returns an error if a group has users, who could do nothing without it.
-func (c *userChange) checkUnused(ctx context.Context, group string) error {
-	users, err := readGroup(ctx, c.inv, group)
-	if err != nil || len(users) == 1 {
-		return err
-	}
-	var names []string
-	for _, u := range users[1:] {
-		names = append(names, u.Name)
-	}
-	return subcmd.Mismatchf(`%s has users, and a user whose group is missing loses all permissions. First type "doozer user leave %[1]s %s"`,
-		group, strings.Join(names, " "))
 }

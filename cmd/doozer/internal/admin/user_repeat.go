@@ -19,7 +19,10 @@ import (
 
 // repeatAdd answers a command that asks for the user or group asked, although stored exists.
 func (c *userChange) repeatAdd(ctx context.Context, asked, stored *rights.User) (err error) {
-	further, ok := cutInOrder(grantsOf(stored), grantsOf(asked))
+	further, ok := cutInOrder(stored.RuleTexts(), asked.RuleTexts())
+	has, wants := linesBeforeRules(stored), linesBeforeRules(asked)
+	ok = ok && !slices.ContainsFunc(wants, func(line string) bool { return !slices.Contains(has, line) })
+	further = append(slices.DeleteFunc(has, func(line string) bool { return slices.Contains(wants, line) }), further...)
 	switch {
 	case asked.Admin != stored.Admin:
 		return refuseExisting(stored, "and differs in -admin: remove it, and add it again")
@@ -37,9 +40,6 @@ func (c *userChange) repeatAdd(ctx context.Context, asked, stored *rights.User) 
 	}
 	return err
 }
-
-// grantsOf returns the groups and then the rules of a user, in the order in which they apply.
-func grantsOf(u *rights.User) []string { return slices.Concat(u.Groups, newUserInfo(u).Rules) }
 
 // cutInOrder returns all without the items of part. ok is false unless all has them in the same order.
 func cutInOrder(all, part []string) (rest []string, ok bool) {

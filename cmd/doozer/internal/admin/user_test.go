@@ -37,7 +37,7 @@ func TestFindLift(t *testing.T) {
 		{"u: none /a/k, read /a/**", "u: none /a/k, write /a/**", true},
 		{"u: @shop", "u: @shop, @all", true},
 		{"u: @shop", "u: @shop, read /**", true},
-		{"u: @all, @shop", "u: @all", true},
+		{"u: groups add up, @shop, @all", "u: groups add up, @shop, @all, read /shop/**", true},
 
 		{"u: read /a/**", "u: read /a/**, none /a/k", false},
 		{"u: read /a/**, none /a/k", "u: read /a/**", false},
@@ -48,6 +48,9 @@ func TestFindLift(t *testing.T) {
 		{"u: @shop", "u: @all, @shop", false},
 		{"u: @shop", "u: @shop, @keys", false},
 		{"u: @shop", "u: ", false},
+		{"u: @all, @shop", "u: @all", false},
+		{"u: @shop", "u: groups add up, @shop, @all", false},
+		{"u: @a; @a: none /k, read /k/a", "u: groups add up, @a, @b; @a: none /k, read /k/a; @b: write /**", false},
 	} {
 		lift := findLift(usersOf(t, c.before+groups), usersOf(t, c.after+groups), "u")
 		assert.Equal(t, c.lifts, lift != "", c, lift)

@@ -136,6 +136,28 @@ func TestBrowserShowsServices(t *testing.T) {
 	b.assertClean(p.url)
 }
 
+// An instance with a warning comes first in its service, and has its reason.
+func TestBrowserShowsWarnings(t *testing.T) {
+	t.Parallel()
+	p := startClusterPage(t)
+	p.set(ctl.Format, "1")
+	p.set("/ctl/sess/S1", "1766370000000000000 web[7]@host7")
+	p.set("/services/web/a", "10.0.0.1:80")
+	tree := &services.Tree{View: p.Store.View()}
+	plan, err := tree.PlanRegistration(&services.Registration{
+		Path: "/services/web/b", Session: "S1", Value: []byte("10.0.0.2:80"), Check: "warning", Output: "<b>disk",
+	})
+	assert.Equal(t, nil, err)
+	for _, step := range plan.Steps {
+		if step.Kind == store.Set {
+			p.apply(store.EncodeStep(&step))
+		}
+	}
+	b := browse(t, p.url+"/#services")
+	b.until(texts("#services td.look"), []any{"1 warning, 1 with no check", "warning: <b>disk", "no check"})
+	b.assertClean(p.url)
+}
+
 // The focus stays with its instance while the rows change their order.
 func TestBrowserKeepsFocusOnInstance(t *testing.T) {
 	t.Parallel()

@@ -2,7 +2,7 @@
 
 .PHONY: test test-rest test-all test-ci tools lint lint-modules sources etcd-users unit kubernetes darwin vet-darwin browser modules sim soak fuzz vuln mutants
 .PHONY: etcd-proof kubernetes-proof recipes recipe-tools robustness etcd-robustness race e2e chaos-program chaos shortchaos outages
-.PHONY: kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients more-clients rules bench bench-peers bench-regions scale
+.PHONY: consul kubernetes-versions kubelet kubelet-tools compile vet programs gateway clients more-clients rules bench bench-peers bench-regions scale
 
 # staticcheck must be built by the Go whose code it reads. The name of its folder is its own version.
 STATICCHECK := bin/test/$(firstword $(subst :, ,$(shell $(GO) env GOVERSION)))/v0.8.2/staticcheck
@@ -241,6 +241,13 @@ kubelet-tools:
 		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $(KUBELET_TOOLS); }
 	grep -qsxF '$(KUBELET_CONDA)' $(KUBELET_DIR)/versions || micromamba create -q -y -p $(KUBELET_DIR) -c conda-forge --no-deps $(KUBELET_CONDA)
 	echo '$(KUBELET_CONDA)' >$(KUBELET_DIR)/versions
+
+# Follow doc/moving.md next to a real Consul. Without a consul in PATH, this installs one with micromamba.
+consul: export PATH := $(CURDIR)/bin:$(PATH):$(CHECKERS)/consul/bin
+consul: product
+	command -v consul || micromamba create -q -y -p $(CHECKERS)/consul -c conda-forge consul
+	$(GO) build -o bin/test/consul-server ./internal/test/consul/server
+	internal/test/consul/consul.sh bin/test/consul-server
 
 # Check that the code and its tests compile for macOS.
 darwin:

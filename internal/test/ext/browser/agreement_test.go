@@ -29,7 +29,7 @@ const tableLines = `(() => {
   let service;
   const instances = rowsOf(0).flatMap((tr) => {
     if (tr.matches(".heading")) service = join(tr, ".instance");
-    const state = tr.querySelector(".look").firstChild.textContent.replace(/:? $/, "").replace(" ", "-");
+    const state = tr.querySelector(".look").textContent.replace(/(:| \().*/s, "").replace(" ", "-");
     return tr.matches(".heading") ? [] : [service + "/" + join(tr, ".instance, .address") + " | " + state];
   });
   return [

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/internal/past"
 	"github.com/ha/doozer/internal/past/pasttest"
@@ -132,9 +133,15 @@ func TestBrowserReadsTheJournal(t *testing.T) {
 	b.until(rowActions, []any{"16 Undo this change", "5 Restore", "4 ", "2 Restore"})
 	assert.Equal(t, "16 10", w.value("/app/limit"))
 
+	// The slider's keys and the name of an undone change reach into the journal too.
+	b.visit("#/app/limit?rev=5")
+	b.stepUntil(kb.ArrowLeft, "10")
+	b.stepUntil(kb.ArrowRight, "99")
+	b.until(`import("./static/log.js").then((log) => log.changeAt(4)).then(({ time }) => Date.parse(time))`, float64(friday.UnixMilli()))
+
 	// The gap may hide a later change, so the node would refuse an undo.
 	b.visit("#/app/old")
 	b.press("Older revisions")
 	b.until(rowActions, []any{"2 "})
-	b.assertClean(url)
+	b.assertClean(url, "410 (Gone)") // the slider's watch does not reach into the journal
 }

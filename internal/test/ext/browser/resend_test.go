@@ -76,7 +76,7 @@ func TestBrowserResendsWrites(t *testing.T) {
 		faults            []writeFault
 	}{
 		{create, "done", "one", []writeFault{loseWriteAnswer, refuseWriteAttempt}},
-		{create, "changed", "one", []writeFault{loseWriteAnswer}},
+		{create, "/a has changed meanwhile. Nothing was written.", "one", []writeFault{loseWriteAnswer}},
 		{commit, "done", "two", []writeFault{holdWriteAnswer}},
 		{remove, "done", "", []writeFault{spoilWriteStamp, loseWriteAnswer}},
 		{create, "This node does not answer. Nothing was written.", "", []writeFault{refuseWriteAttempt}},
@@ -88,7 +88,7 @@ func TestBrowserResendsWrites(t *testing.T) {
 		b.eval(fmt.Sprintf(`window.said = "";
 		  void Promise.all([import("/static/files.js"), import("/static/undo.js")]).then(async ([files, undo]) => {
 		    const { rev } = await files.read("/a"), reason = new (await import("/static/reason.js")).Reason();
-		    window.said = await files.attempt("done", () => %s, "changed");
+		    window.said = await files.attempt("done", () => %s);
 		  })`, c.call))
 		b.until("said", c.says)
 		assert.Equal(t, c.value, webtest.FileAt(addr, "/a"), c.call)

@@ -6,6 +6,7 @@ import { element } from "./line.js";
 import { changesOf } from "./log.js";
 import { commit } from "./undo.js";
 import { plural } from "./value.js";
+import { countFollowers } from "./watchers.js";
 
 const KEEP = 60_000; // ms for the browser to begin saving a download
 
@@ -17,6 +18,7 @@ const UNDO_LIMITS = {
 };
 
 /** @typedef {import("./reason.js").Reason} Reason */
+/** @typedef {import("./watchers.js").Followers} Followers */
 
 /**
  * Makes the browser save the files below a directory, and returns the name of the download. A plain link could not
@@ -36,8 +38,8 @@ export async function downloadDirectory(path, past) {
 }
 
 /**
- * The answer of /v1/deletion-plan, with the directory's path.
- * @typedef {{path: string, rev: number, count: number, sessions: number, tag: string, undoBy: keyof typeof UNDO_LIMITS}} Plan
+ * The answer of /v1/deletion-plan, with the directory's path and the programs that follow it.
+ * @typedef {{path: string, rev: number, count: number, sessions: number, tag: string, undoBy: keyof typeof UNDO_LIMITS, followers?: Followers}} Plan
  */
 
 /**
@@ -46,7 +48,8 @@ export async function downloadDirectory(path, past) {
  * @returns {Promise<Plan>}
  */
 export async function planDeletion(path) {
-  return { path, ...(await getJSON("deletion-plan", { path, local: 1 })) };
+  const plan = await getJSON("deletion-plan", { path, local: 1 });
+  return { path, ...plan, followers: await countFollowers(path, true) };
 }
 
 /**
@@ -55,11 +58,12 @@ export async function planDeletion(path) {
  * @param {Reason} reason
  * @returns {Promise<boolean>}
  */
-export function confirmDeletion({ path, count, sessions, undoBy }, reason) {
+export function confirmDeletion({ path, count, sessions, undoBy, followers }, reason) {
   const owned = `Sessions own ${plural(sessions, "file")} there, such as locks or services. Their programs may still run, and an undo does not bring these files back.`;
-  const warnings = [sessions > 0 ? owned : "", UNDO_LIMITS[undoBy]].filter(Boolean);
+  const warnings = [sessions > 0 ? owned : "", UNDO_LIMITS[undoBy], ...(followers?.warnings ?? [])].filter(Boolean);
   const action = `Delete ${plural(count, "file")}`;
-  return confirmAction({ question: `${action} below ${path}?`, details: ["All clients see the deletion at once."], warnings, action, reason });
+  const details = ["All clients see the deletion at once.", ...(followers?.details ?? [])];
+  return confirmAction({ question: `${action} below ${path}?`, details, warnings, action, reason });
 }
 
 /**

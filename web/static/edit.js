@@ -18,11 +18,12 @@ import { size } from "./value.js";
 export class Editor {
   element = element("section", "editor stored");
   #path;
-  #on; // done(notice): the text is stored; close(keep): the editor closes, and keep says whether text would be lost otherwise
+  #on; // done(notice, { rev, sentAt }): the text is stored; close(keep): the editor closes, and keep says whether text would be lost otherwise
   #rev = 0; // revision of the text that the edit began with; 0: there was no file
   #base = ""; // the text that the edit began with
   #end = "\n"; // the line ending; the text field knows only line feeds
   #sent = null; // the text of a write with an unknown outcome
+  #sentAt = 0; // when the latest write was sent, by performance.now()
   #writing = null; // aborts the write in progress
   #conflict = null; // until the user resolves it
   #notice = ""; // why the text of the latest write was not checked, as a sentence
@@ -77,7 +78,7 @@ export class Editor {
     const newer = now.rev > this.#rev || (now.rev === 0 && this.#rev > 0);
     this.#missed = this.#writing && now;
     if (!newer || this.#writing || this.#conflict) return;
-    if (this.#sent !== null && now.text === this.#sent && now.text === this.text) this.#on.done(this.#notice);
+    if (this.#sent !== null && now.text === this.#sent && now.text === this.text) this.#done(this.#notice, now.rev);
     else if (now.text === this.text || (now.text && now.text === this.#sent)) this.#rebase(now);
     else if (this.changed) this.#differ(now);
     else if (editable(now) && now.rev) this.#begin(now);
@@ -103,8 +104,9 @@ export class Editor {
     }
     try {
       this.#say("Saving…");
-      await write(this.#path, bytes, rev, this.#reason, this.#writing.signal);
-      this.#on.done(this.#reason.addRemark(this.#notice));
+      this.#sentAt = performance.now();
+      const written = await write(this.#path, bytes, rev, this.#reason, this.#writing.signal);
+      this.#done(this.#reason.addRemark(this.#notice), written);
     } catch (err) {
       if (refused(err) && err.error !== "REV_MISMATCH") this.#say(`${explain(err)} Nothing was written; your text is still here.`);
       else await this.#look(rev, err);
@@ -138,9 +140,13 @@ export class Editor {
       this.#say("No answer, so it is not known whether this was written. Your text is still here: save it again when the node answers.");
       return;
     }
-    if (now.text === this.text) this.#on.done(this.#notice);
+    if (now.text === this.text) this.#done(this.#notice, now.rev);
     else if (now.rev !== rev) this.#differ(now);
     else this.#say("It is not known whether this will be written; so far it was not. Your text is still here, and it is safe to save again.");
+  }
+
+  #done(notice, rev) {
+    this.#on.done(notice, { rev, sentAt: this.#sentAt });
   }
 
   #differ(now) {

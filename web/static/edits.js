@@ -5,7 +5,7 @@ import { Editor } from "./edit.js";
 export class Edits {
   #editors = new Map(); // path to Editor
   #open = new Set(); // paths whose editor is in sight, and not put aside
-  #ended; // (path, stored, notice): called when an editor is done or put aside
+  #ended; // (path, stored, notice): called when an editor is done, or put aside; stored is then { rev, sentAt }, or null
 
   constructor(ended) {
     this.#ended = ended;
@@ -36,7 +36,7 @@ export class Edits {
       this.#open.delete(path);
       this.#ended(path, stored, notice);
     };
-    this.#editors.set(path, new Editor(path, now, { done: (notice) => end(false, true, notice), close: (keep) => end(keep, false) }));
+    this.#editors.set(path, new Editor(path, now, { done: (notice, stored) => end(false, stored, notice), close: (keep) => end(keep, null) }));
     this.resume(path);
   }
 

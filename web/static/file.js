@@ -19,12 +19,14 @@ import { newFile } from "./newfile.js";
 import { showLastingOutcome } from "./outcome.js";
 import { Reason } from "./reason.js";
 import { confirmRestore } from "./restore.js";
+import { Rollout } from "./rollout.js";
 import { format } from "./route.js";
 import { askForTransfer, commitTransfer } from "./transfer.js";
 import { commit, explainUndo } from "./undo.js";
 import { Undo } from "./undoview.js";
 import { confirmUpload, uploadButton } from "./upload.js";
 import { nameRevision, plural } from "./value.js";
+import { countFollowers, Watchers } from "./watchers.js";
 
 const REST = 200; // ms between two requests for a file that changes all the time
 const TICK = 1000; // ms between two updates of a file's age, and of the time that it has left
@@ -50,6 +52,8 @@ export class FilePanel {
   #history = null;
   #undo = null;
   #edits = new Edits((path, stored, notice) => this.#leave(path, stored, notice));
+  #watchers = new Watchers();
+  #rollout = new Rollout((rev) => this.#undo.takeBack(rev));
   #latest = new Latest(REST, (signal) => this.#load(signal));
 
   #name = element("h2", "path");
@@ -75,7 +79,7 @@ export class FilePanel {
     close.setAttribute("aria-label", "Close");
     const head = element("header");
     head.append(this.#name, button("Copy path", () => this.#copy(), "copy"), close);
-    el.append(head, this.#problem, this.#origin, this.#facts, this.#notice, this.#tools, this.#body, this.#past);
+    el.append(head, this.#problem, this.#origin, this.#facts, this.#notice, this.#rollout.element, this.#tools, this.#body, this.#watchers.element, this.#past);
     document.addEventListener("keydown", (e) => {
       if (e.key !== "Escape" || e.defaultPrevented || el.hidden) return;
       e.preventDefault();
@@ -97,6 +101,7 @@ export class FilePanel {
   }
 
   hide() {
+    this.#rollout.hide();
     this.#history?.stop();
     this.#latest.stop();
     clearTimeout(this.#retry);
@@ -124,6 +129,8 @@ export class FilePanel {
     for (const part of [this.#facts, this.#origin, this.#tools, this.#body]) part.replaceChildren();
     this.#history?.mark({ past: rev }, false);
     this.#undo?.offer(false, rev);
+    this.#watchers.hide();
+    this.#rollout.hide();
   }
 
   // Switches to another path.
@@ -228,6 +235,8 @@ export class FilePanel {
     const isOffered = (isWritableFile || isDirectory) && !now.allFixed && !now.down && !OWN.test(path) && (path !== "/" || now.past > 0);
     this.#keepFocus(() => this.#undo.offer(isOffered, now.past, !isDirectory && this.#history.isKnown));
     if (hasHistory) this.#past.hidden = false;
+    void this.#watchers.offer(path, now);
+    this.#rollout.see(now);
     if (!now.past) this.#edits.see(path, now);
     const hasEditor = this.#body.querySelector(".editor") !== null; // it may have ended since this content was first read
     if (this.#wanted === path && editable(now) && !now.rev && !now.fixed) this.#edit(this.#edits.has(path));
@@ -312,6 +321,7 @@ export class FilePanel {
     if (path !== this.#place.path) return;
     if (stored) this.#say(notice && `Saved. ${notice}`);
     else this.#draw();
+    if (stored && !this.#place.rev) void this.#rollout.follow(path, stored);
     this.#latest.now();
   }
 
@@ -325,9 +335,12 @@ export class FilePanel {
   async #delete(path, { rev, owned }) {
     const session = SESSION.exec(path)?.[1];
     if (session) return endSession(session, (text) => this.#report(path, text));
+    const followers = await this.#prepare(path, () => countFollowers(path, false));
+    if (!followers) return;
     const reason = new Reason(`delete ${path}`);
-    const details = ["Its history is kept."];
+    const details = ["Its history is kept.", ...followers.details];
     const warnings = owned ? ["A session owns this file, such as a lock or a service. Its program may still run, and an undo does not bring the file back."] : [];
+    warnings.push(...followers.warnings);
     if (!(await confirmAction({ question: `Delete ${path}?`, details, warnings, action: "Delete the file", reason }))) return;
     await this.#write(path, "The file was deleted. Its history is kept.", () => remove(path, rev, reason), reason);
   }

@@ -10,6 +10,7 @@ import { showMore } from "./show-more.js";
 import { difference } from "./shown.js";
 import { commit, some, statesOf, willExpire } from "./undo.js";
 import { plural } from "./value.js";
+import { countFollowers } from "./watchers.js";
 
 const MOST = 20; // differences that a preview shows at first, and for each click
 
@@ -74,9 +75,11 @@ export function askForTransfer({ verb, from, to, reason }, isPartial) {
     const writes = plan.files.flatMap((steps) => steps.find(({ op }) => op === "set") ?? []);
     const replaced = writes.filter(({ rev }) => rev > 0);
     const list = await listWrites(plan, [...replaced, ...writes.filter(({ rev }) => !rev)], signal);
+    const followers = verb !== "Copy" && plan.files.length > 0 ? await countFollowers(from, verb === "Move") : { details: [], warnings: [] };
     signal.throwIfAborted();
     preview.replaceChildren(element("p", "", plan.files.length > 0 ? "One transaction writes:" : "There is nothing to write."), ...list);
-    warnings.replaceChildren(...warningsOf([exposure, ...notesOf(plan, isPartial)].filter(Boolean)));
+    preview.append(...followers.details.map((text) => element("p", "", text)));
+    warnings.replaceChildren(...warningsOf([exposure, ...notesOf(plan, isPartial), ...followers.warnings].filter(Boolean)));
     if (plan.files.length === 0) return;
 
     const agree = () => {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/bmizerany/assert"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/ctl"
@@ -96,7 +96,12 @@ func TestBrowserKeepsReasonAfterConflict(t *testing.T) {
 	w.set("/d/b", "one")
 	b := browse(t, start(t, web.Config{Store: w.Store, Node: lone{w}})+"/#/d/a")
 	b.resize(1280, 720)
-	enter := func() { b.do(chromedp.Focus(chromedp.CSS(reasonField)), chromedp.KeyEvent(kb.Enter)) }
+	enter := func() { // with one event, as in slash: a separate character would press the button that gets the focus next
+		b.do(chromedp.Focus(chromedp.CSS(reasonField)))
+		down := input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "Enter", Text: "\r"}
+		_, err := chromedp.Call(b.ctx, input.DispatchKeyEvent, down)
+		assert.Equal(t, nil, err)
+	}
 
 	b.press("Edit")
 	b.typed(field, "two")
@@ -108,6 +113,7 @@ func TestBrowserKeepsReasonAfterConflict(t *testing.T) {
 	b.untilSays(".confirm .buttons", "Copy 1 file")
 	enter()
 	b.until(text("#file .notice"), "Copied 1 file from /d/a.")
+	b.until(text(".confirm"), "none")
 
 	for _, c := range []struct{ path, changed, body, done string }{
 		{"/d/a", "/d/a", "meanwhile", "The file was deleted. Its history is kept."},

@@ -125,9 +125,10 @@ func (m *Mirror) offerView(ctx context.Context, v *View) {
 	rejected := m.checkSuccessor(ctx, v)
 
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.latest, m.behind = v, nil
 	m.applyVerdict(v, rejected)
+	m.mu.Unlock()
+	m.reportVerdict(ctx)
 }
 
 // checkAgain repeats the check that has returned last, unless a newer state has been checked meanwhile. It returns
@@ -142,8 +143,9 @@ func (m *Mirror) checkAgain(ctx context.Context, last error) *View {
 	rejected := m.checkSuccessor(ctx, v)
 
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.applyVerdict(v, rejected); rejected != nil {
+	m.applyVerdict(v, rejected)
+	m.mu.Unlock()
+	if m.reportVerdict(ctx); rejected != nil {
 		return nil
 	}
 	return v
@@ -168,8 +170,10 @@ func (m *Mirror) checkSuccessor(ctx context.Context, v *View) *RejectedError {
 
 // applyVerdict shows a view unless it is rejected. mu is held.
 func (m *Mirror) applyVerdict(v *View, rejected *RejectedError) {
-	if m.rejected = rejected; rejected == nil {
-		m.view = v
+	if m.rejected = rejected; rejected != nil {
+		m.use.note(v, rejected.Err)
+	} else {
+		m.showView(v)
 	}
 	m.announceChange()
 }

@@ -65,7 +65,8 @@ func (cfg Config) start(
 	s.copies.addrs = cfg.addrsOfCopy(u)
 	s.conns, err = connect(ctx, conn.Config{
 		Addrs: u.Addrs, AddrsAreFromFile: cfg.ClientFile != nil && uri == cfg.ClientFile.First.Addr(), NameService: ns,
-		Secret: cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
+		Program: cfg.programLabel(),
+		Secret:  cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
 		SecretFile: cfg.SecretFile,
 		Keepalive:  cfg.Keepalive, MaxBackoff: cfg.MaxBackoff, GiveUp: cfg.GiveUp,
 		Pinned: cfg.Pinned, Patient: cfg.Patient, OneCluster: cfg.OneCluster, Journal: cfg.Journal,

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/ha/doozer/internal/clientfile"
@@ -106,6 +107,16 @@ type Config struct {
 	//
 	// Only the writer of a node's journal needs it.
 	Journal string
+
+	// Program is the name under which "doozer watchers" lists the client's watches and mirrors, together with the
+	// process id and the machine. Default: the name of the program's file.
+	Program string
+
+	// ManualConfirm is for a program that needs a further step to run new files, such as the reload of a server.
+	// The client's mirrors then confirm a state only after [View.Confirm], and report the errors of [View.Reject].
+	// The program must call one of them for each view that it takes. [Client.Discover], [Client.Services] and
+	// [Follow] are not affected. Default: a mirror confirms each state that it shows.
+	ManualConfirm bool
 
 	// SessionLabel describes the owner of the client's sessions to people who look at locks and
 	// sessions: up to 200 bytes, on one line. Default: the program, its process id, and the
@@ -214,7 +225,7 @@ func (cfg Config) withDefaults() Config {
 		cfg.Keepalive = DefaultKeepalive
 	}
 	if cfg.SessionLabel == "" {
-		cfg.SessionLabel = ProcessLabel(os.Args[0])
+		cfg.SessionLabel = ownLabel()
 	}
 	cfg.MaxBackoff = cmp.Or(max(cfg.MaxBackoff, 0), DefaultMaxBackoff)
 	cfg.mistakes = &mistakeLog{log: cfg.Log}
@@ -230,6 +241,17 @@ func ProcessLabel(program string) string {
 		host = "?"
 	}
 	return fmt.Sprintf("%.80s[%d]@%.80s", filepath.Base(program), os.Getpid(), host)
+}
+
+// ownLabel returns the label of this process under the name of its file.
+var ownLabel = sync.OnceValue(func() string { return ProcessLabel(os.Args[0]) })
+
+// programLabel returns the sender that the client's watches name.
+func (cfg Config) programLabel() string {
+	if cfg.Program == "" {
+		return ownLabel()
+	}
+	return ProcessLabel(cfg.Program)
 }
 
 // WithEnv sets fields that are empty from the environment, with the same variables as the

@@ -102,7 +102,8 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 		}
 
 		isFirst := true
-		for view, err := range c.healingViews(ctx, glob) {
+		for mirrored, err := range c.healingViews(ctx, glob) {
+			view := mirrored
 			if err == nil {
 				// After the start, a failed look for the file must not end the iterator.
 				if withFile, failure := c.withFileAt(ctx, view, dir); failure == nil || isFirst {
@@ -115,7 +116,7 @@ func Follow[T any](ctx context.Context, c *Client, dir string, def T) iter.Seq2[
 				return
 			}
 			next, err := decodeView(view, dir, good, def)
-			if !yield(next, err) {
+			if mirrored.noteUse(err); !yield(next, err) {
 				return
 			}
 			good = next

@@ -35,6 +35,11 @@ type Mirror struct {
 	ownsClient      bool // Close also closes the client
 	isProblemLogged bool // noteProblem has warned, and the mirror has not been current since
 
+	// These fields serve the reports in mirror_report.go.
+	reporter  *conn.Reporter // nil for a mirror that the package uses itself
+	isManual  bool           // the program says which views it runs: see Config.ManualConfirm
+	readCount int            // the attempts to read all files; used only by the goroutine that reads them
+
 	// These fields serve the warnings in mistakes.go.
 	mistakes       *mistakeLog // nil for a mirror that the package uses itself
 	pattern        store.Glob  // matches the mirror's files
@@ -52,6 +57,7 @@ type Mirror struct {
 	changed  chan struct{}  // closed and replaced with each view, even a rejected one, and at the end
 	err      error          // why the mirror has ended; nil until then
 	behind   error          // why the mirror is rereading all files or awaiting a watch, or nil
+	use      viewUse        // the source of the reports
 }
 
 // Mirror returns a live copy of the files that match glob, once all of them have been read and a
@@ -72,7 +78,7 @@ type Mirror struct {
 // at most one session lease.
 //
 // After [Client.WithCopy] the mirror can start while the cluster is down. [NewCheckedMirror] returns one
-// that shows only valid files.
+// that shows only valid files. "doozer watchers" lists the mirror, with the revision that it runs.
 func (c *Client) Mirror(ctx context.Context, glob string) (*Mirror, error) {
 	return c.startWatchedMirror(ctx, glob, mirrorOptions{})
 }
@@ -87,6 +93,7 @@ type mirrorOptions struct {
 func (c *Client) startWatchedMirror(ctx context.Context, glob string, opts mirrorOptions) (*Mirror, error) {
 	m, life := c.emptyMirror(context.WithoutCancel(ctx), glob)
 	m.heals, m.check, m.hasInstances, m.mistakes = true, opts.check, opts.instances, c.cfg.mistakes
+	m.enableReports(c.cfg.ManualConfirm && !opts.instances)
 	if pattern, err := store.CompileGlob(glob); err == nil { // a node refuses an invalid glob
 		if m.pattern = pattern; c.meansBelow(glob) {
 			m.pattern = pattern.AndBelow()
@@ -208,7 +215,7 @@ func (m *Mirror) readWithWatch(ctx context.Context, round int) (view *View, w *W
 		if rev > 0 { // the read follows, and flushes the connection
 			heldOn = conns.Current()
 		}
-		w, err = m.client.newHeldWatch(ctx, from, m.watchCursor(rev), heldOn)
+		w, err = m.client.newHeldWatch(ctx, from, m.reportingCursor(rev, m.readCount), heldOn)
 		return err
 	}
 	if view, err = m.readWholeView(ctx, files, round, isTooLate); err != nil && w != nil {
@@ -361,8 +368,15 @@ func (m *Mirror) latestState() (*View, <-chan struct{}, error) {
 func (m *Mirror) setView(v *View) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.view = v
+	m.showView(v)
 	m.announceChange()
+}
+
+// showView makes v the view that the readers get. mu is held.
+func (m *Mirror) showView(v *View) {
+	if m.view = v; !m.isManual {
+		m.use.note(v, nil)
+	}
 }
 
 func (m *Mirror) setBehind(why error) {
@@ -547,12 +561,14 @@ func (c *Client) views(ctx context.Context, glob string, again func(error) bool)
 }
 
 // healingViews is like views, but its mirror heals. glob must have a wildcard. An iterator has no method
-// Problem, so it still ends after Config.GiveUp.
+// Problem, so it still ends after Config.GiveUp. The program gets the files only in its loop, so the caller has to
+// confirm or reject each view.
 func (c *Client) healingViews(ctx context.Context, glob string) iter.Seq2[*View, error] {
 	return func(yield func(*View, error) bool) {
 		m, life := c.emptyMirror(ctx, glob)
 		defer m.stop()
 		m.heals, m.givesUp, m.mistakes = true, true, c.cfg.mistakes
+		m.enableReports(true)
 		if err := m.start(life, m.readAndWatch); err != nil {
 			yield(nil, err)
 			return

@@ -160,7 +160,7 @@ func (m *Mirror) hideFiles(empty *View, denial error) {
 // watchAfter opens the watch of the changes after a view. If the node no longer has them, it asks
 // no other node: reading all files again is faster, and does not move the client's other requests.
 func (m *Mirror) watchAfter(ctx context.Context, v *View) (*Watch, error) {
-	return m.client.newWatch(ctx, v.cluster, m.watchCursor(v.rev))
+	return m.client.newWatch(ctx, v.cluster, m.reportingCursor(v.rev, v.readCount))
 }
 
 // watchCursor returns the cursor for the mirror's changes after a revision.
@@ -169,6 +169,13 @@ func (m *Mirror) watchCursor(rev int64) *conn.WatchCursor {
 		Glob: m.glob, Below: m.heals && m.client.meansBelow(m.glob), Instances: m.hasInstances,
 		From: rev + 1, Shown: rev, NoMove: true, Progress: m.keeper != nil,
 	}
+}
+
+// reportingCursor is watchCursor for a watch that carries the mirror's reports. It follows the read with a count.
+func (m *Mirror) reportingCursor(rev int64, readCount int) *conn.WatchCursor {
+	cur := m.watchCursor(rev)
+	cur.Reporter, cur.Read = m.reporter, readCount
+	return cur
 }
 
 // acceptedWatchAfter opens a watch of the changes after v, and waits until a node has accepted it.

@@ -21,10 +21,12 @@ func (relistingError) Unwrap() error { return ErrTooLate }
 func (m *Mirror) readWholeView(
 	ctx context.Context, files selection, round int, again func(error) bool,
 ) (*View, error) {
+	m.readCount++
 	view, err := m.client.readAll(ctx, files, round, again)
 	if err != nil || !m.heals {
 		return view, err
 	}
+	view.readCount = m.readCount
 	shown := m.View()
 	if shown == nil && m.keeper == nil || shown != nil && !view.lacksInstanceOf(shown) {
 		return view, nil

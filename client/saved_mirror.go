@@ -274,6 +274,7 @@ func (k *copyKeeper) showCopy(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", k.file.Name(), rejected)
 	}
 	k.mirror.setView(view)
+	k.mirror.reportVerdict(ctx)
 	k.mirror.mistakes.warn(clientlog.StartsWithCopy, "file", k.file.Name(), "confirmed", content.Time.Local(),
 		"age", ageOf(content.Time), "err", k.latestFailure())
 	return nil

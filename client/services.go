@@ -406,7 +406,7 @@ func (c *Client) Services(ctx context.Context, service string) iter.Seq2[[]Servi
 			for f := range v.All() {
 				all = append(all, Service{strings.TrimPrefix(f.Path, service+"/"), f.Value, f.Rev})
 			}
-			if !yield(all, nil) {
+			if v.Confirm(); !yield(all, nil) {
 				return
 			}
 		}

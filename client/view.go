@@ -19,6 +19,8 @@ type View struct {
 	cluster *conn.Cluster // the cluster that rev is from
 	pastRev int64         // the highest revision of the mirror's views from earlier clusters, or 0
 
+	readCount int // the value of Mirror.readCount when all files were last read
+
 	saved time.Time // when the saved copy was last known to be current; zero if the view is from a node
 	root  string    // the cluster's id before any recovery; set only with a saved copy
 	value any       // the result of a CheckedMirror's check
@@ -116,7 +118,7 @@ func (v *View) withChanges(changes []Event) *View {
 	sorted = slices.CompactFunc(sorted, func(a, b fileChange) bool { return a.path == b.path })
 	return &View{
 		rev: changes[len(changes)-1].Rev, readRev: v.readRev, files: v.files.withChanges(sorted),
-		cluster: v.cluster, pastRev: v.pastRev, root: v.root,
+		cluster: v.cluster, pastRev: v.pastRev, root: v.root, readCount: v.readCount,
 	}
 }
 

@@ -66,6 +66,8 @@ type Conn struct {
 	names   nameBuffer // used only by readAnswers
 	wg      sync.WaitGroup
 
+	readerMustFlush bool // a sink has queued a request; used only by readAnswers and its sinks
+
 	secrets *secretSources // the files that the client's secret may come from, or nil
 	repair  loginRepair
 	login   atomic.Pointer[Login] // the latest login that the node has accepted, or nil
@@ -403,6 +405,10 @@ func (c *Conn) readAnswers() error {
 		}
 		if err != nil {
 			return err
+		}
+		if c.readerMustFlush {
+			c.readerMustFlush = false
+			c.Flush()
 		}
 		next = proto.Answer{} // it would keep a large input buffer in memory
 	}

@@ -77,6 +77,13 @@ func (q *Request) SetOffset(offset int32) {
 	q.Msg.Offset, q.Msg.Limit = &q.Offset, &q.Limit
 }
 
+// setProgram names the sender of a request that waits for changes.
+func (q *Request) setProgram(program *string) {
+	if q.info.Does == verbs.Follows && *program != "" {
+		q.Msg.Program = program
+	}
+}
+
 // IsWrite reports whether the request's verb is a write.
 func (q *Request) IsWrite() bool { return q.info.Does == verbs.Writes }
 

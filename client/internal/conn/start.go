@@ -19,6 +19,7 @@ type Config struct {
 	Addrs            []string     // the addresses in the client's URI
 	AddrsAreFromFile bool         // Addrs are those of ClientFile, so they change with that file
 	NameService      *NameService // nil if the client uses none
+	Program          string       // the sender of each watch and wait, as in "shop[311]@web7"
 
 	// These fields are documented in client.Config.
 	Secret, OldSecret             string

@@ -204,6 +204,7 @@ func (s *Stream) sendOn(cn *Conn) error {
 	sub := &subscription{Stream: s, conn: cn, login: cn.login.Load()}
 	s.mu.Lock()
 	s.cursor.FillRequest(&s.req)
+	s.req.setProgram(&s.conns.cfg.Program)
 	// Only the first request may move to another node when it is late. Otherwise a read that is slow at
 	// every node would never end.
 	s.req.hedges = s.latest == nil
@@ -219,9 +220,16 @@ func (s *Stream) sendOn(cn *Conn) error {
 		return err
 	}
 
+	watch := s.mirrorCursor()
+	if watch != nil {
+		watch.Reporter.beginWatch(sub, watch.Read)
+	}
 	tag, err := cn.sendRequest(s.life, &s.req, sub, true)
 	if err != nil {
 		return err
+	}
+	if watch != nil {
+		watch.Reporter.noteSent(sub, tag)
 	}
 
 	s.mu.Lock()
@@ -393,6 +401,10 @@ func (s *Stream) HasPending() bool {
 
 // takeReply implements sink.
 func (sub *subscription) takeReply(r Reply) {
+	if r.Err == nil && r.Has(proto.Response_ASK) {
+		sub.takeAsk(r)
+		return
+	}
 	s := sub.Stream
 	s.mu.Lock()
 	if sub != s.latest {
@@ -532,6 +544,9 @@ func (s *Stream) stop(why error) {
 	sub, tag := s.latest, s.latest.tag
 	s.mu.Unlock()
 	sub.conn.cancelRequest(tag, sub)
+	if watch := s.mirrorCursor(); watch != nil {
+		watch.Reporter.endWatch(sub)
+	}
 	s.cancel()
 	s.wakeReader()
 }

@@ -21,6 +21,12 @@ type WatchCursor struct {
 	From      int64  // the next revision to request; 0: the first answer tells it
 	Shown     int64  // the latest revision that the caller has seen
 	Until     *int64 // the last revision to return; nil: the watch has no end
+
+	// Reporter is set if the watch feeds a program's mirror. Read is then the read whose changes it follows: see
+	// Stage.Read. Neither changes after the stream has begun.
+	Reporter *Reporter
+	Read     int
+
 	// seen has the hashes of the paths received so far in the revision w.from, while more changes of that
 	// revision may follow.
 	seen     []uint64
@@ -46,6 +52,9 @@ func (w *WatchCursor) FillRequest(q *Request) {
 	}
 	if w.Instances {
 		q.Msg.Instances = &isTrue
+	}
+	if w.Reporter != nil {
+		q.Msg.Mirror = &w.Reporter.id
 	}
 	if w.Until == nil && q.Verb == proto.Request_WATCH {
 		q.Msg.SameRights = &isTrue // only nodes of release 1.11.0 need to be asked for that

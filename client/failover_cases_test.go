@@ -195,6 +195,10 @@ func clientCases() map[string]failoverCase {
 			p.ownTime = 2 * time.Second // it waits that long for the failed node
 			return func() error { return errorOf(p.c.Clients(p.ctx)) }
 		},
+		"Client.Watchers": func(p *program) func() error {
+			p.ownTime = 2 * time.Second // it waits that long for the failed node
+			return func() error { return errorOf(p.c.Watchers(p.ctx, &proto.WatchersQuery{Paths: []string{p.path}})) }
+		},
 		"Election.Run": unprepared(func(p *program) error {
 			done := errors.New("done")
 			err := p.c.Election(p.queue()).Run(p.ctx, nil, func(context.Context, *Leadership) error { return done })

@@ -271,7 +271,7 @@ func renderValue(n *growthNode, files int) (operation, error) {
 	source, target := filepath.Join(n.dir, "template"), filepath.Join(n.dir, "rendered")
 	err := errors.Join(n.write(files, dirFile), os.WriteFile(source, []byte(`{{getv "/dir/0"}}`), 0o600))
 	if err == nil {
-		_, err = n.startProcess(n.tool("doozer"), "-a", n.node.Addr, "template", source, target)
+		_, err = n.startProcess(n.tool("doozer"), "-a", n.node.Addr, "template", "-quiet-period", "0", source, target)
 	}
 
 	return func(i int) error {

@@ -43,6 +43,8 @@ type Runner struct {
 	// Held, if not nil, returns an error if something that the command needs was lost, such as a
 	// lock. A stopped command is not continued then. Held must not block.
 	Held func() error
+	// Started, if not nil, is called when the command of RunGiven has started. It must not block.
+	Started func()
 
 	signals *signals
 	watcher *watcher // nil without UseWatcher
@@ -115,6 +117,9 @@ func (r *Runner) runAttended(cmd *exec.Cmd, given bool) (err error) {
 		return err
 	}
 	takeBack := lendTerminal(cmd.Process.Pid, given, r.Held)
+	if given && r.Started != nil {
+		r.Started()
+	}
 	err = r.Starter.Wait(cmd)
 	r.signals.commandEnded()
 	if sig := takeBack(cmd.ProcessState); sig != nil {

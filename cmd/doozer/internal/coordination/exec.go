@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os/exec"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
@@ -42,6 +42,8 @@ the command after each change. <dir>/db/host becomes DB_HOST.
   -check is repeated, with pauses that grow from 1 s to a minute.
 - -spread staggers the restarts of many instances. Choose a time much longer
   than a restart.
+- "doozer watchers" and -wait count a change when the command has started with
+  it. They show invalid files and a failed start as a rejection.
 - PATH, LD_*, DYLD_* and DOOZER_* are never set from files. Other variables can
   also influence the command, so restrict writes to the directory.
 ` + savedHelp + `- See also "doozer help commands".
@@ -50,7 +52,7 @@ the command after each change. <dir>/db/host becomes DB_HOST.
 		x := execution{checkTimeout: time.Minute}
 		x.checks.addFlag(fs, "check", "a shell `command` that validates each new environment first")
 		fs.Var(subcmd.LimitFlag(&x.checkTimeout), "check-timeout", "-check fails after this `time`")
-		fs.Var(subcmd.LimitFlag(&x.spread), "spread", "delay each restart at random, by up to this `time`")
+		x.pace.addSpreadFlag(fs, "restart")
 		fs.BoolVar(&x.source.once, "once", false, "never restart the command")
 		fs.BoolVar(&x.empty, "empty", false, "run the command even if there are no files")
 		x.source.addSavedFlags(fs)
@@ -72,7 +74,7 @@ type execution struct {
 
 	checks       checkList
 	checkTimeout time.Duration
-	spread       time.Duration
+	pace         pacer
 	recheck      time.Duration // the pause before the -check of the current files is repeated; 0 unless it has failed
 }
 
@@ -82,6 +84,7 @@ func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 		return err
 	}
 
+	announce(inv, inv.Command[0])
 	x.live = render.FilesBelow(x.dir)
 	x.source.accept = x.newAccept()
 	x.source.outageOnly = x.source.once && len(x.checks) == 0
@@ -97,10 +100,6 @@ func (x *execution) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 		return err
 	}
 	x.useEnviron(env)
-	if x.source.once {
-		return inv.RunGiven(ctx, env.vars)
-	}
-
 	for again := true; again; {
 		again, err = x.untilChange(ctx)
 	}
@@ -183,6 +182,7 @@ func (x *execution) buildEnviron(ctx context.Context, files *render.Files) (envi
 	if err != nil {
 		return environment{}, err
 	}
+	env.state = files.State()
 	cmd := x.inv.NewCommand(ctx, x.inv.Command, env.vars)
 	if err := checkFits(child.RoomForExec(), env, cmd.Args, cmd.Environ()); err != nil {
 		return environment{}, subcmd.ExitError{Status: subcmd.ExitNoRun, Err: err}
@@ -227,9 +227,14 @@ func (x *execution) useEnviron(env environment) {
 func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	run, stop := context.WithCancel(ctx)
 	defer stop()
-	changes := make(chan environment, 1)
+	changes, started := make(chan environment, 1), make(chan struct{})
+	x.inv.Runner.Started = func() { close(started) }
 	go func() {
 		defer close(changes)
+		if !wait.ForChange(run, started, 0) {
+			return
+		}
+		x.env.state.Settle(run, nil)
 		if next, err := x.nextEnviron(run); err == nil {
 			stop()
 			changes <- next
@@ -239,14 +244,15 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	err = x.inv.RunGiven(run, x.env.vars)
 	ended := run.Err() == nil || ctx.Err() != nil // the command exited by itself, or doozer is exiting
 	stop()
-	next, changed := <-changes
+	next := <-changes
 	failed := x.before != nil && errors.As(err, new(child.StartError))
 	switch {
 	case ended && !failed:
 		return false, err
 	case !failed:
 		x.before = new(x.env)
-	case !changed:
+	default:
+		x.env.state.Settle(ctx, fmt.Errorf("the command does not start: %w", err))
 		x.inv.Report("the command does not start, and gets its last environment again: %s", cli.OneLine(err))
 		next, x.before = *x.before, nil
 	}
@@ -254,28 +260,35 @@ func (x *execution) untilChange(ctx context.Context) (again bool, err error) {
 	return true, nil
 }
 
-// nextEnviron waits until the files make another environment, and then for a random part of
-// -spread. It returns the latest valid one, or an error when ctx ends.
-func (x *execution) nextEnviron(ctx context.Context) (next environment, err error) {
-	for next = x.env; slices.Equal(next.vars, x.env.vars); {
-		next, err = x.awaitValid(ctx, ctx)
-		if err != nil {
-			return environment{}, err
-		}
-		if x.spread == 0 {
-			continue
-		}
-
-		delay, cancel := context.WithTimeout(ctx, rand.N(x.spread))
-		for delay.Err() == nil {
-			later, err := x.awaitValid(ctx, delay)
-			if err == nil {
-				next = later
+// nextEnviron waits until the files make another environment, and then for a random part of -spread. It returns
+// the latest valid one, or an error when ctx ends. It confirms the states that leave the environment as it is. With
+// -once, it does only that.
+func (x *execution) nextEnviron(ctx context.Context) (next environment, _ error) {
+	defer x.pace.noteApplied()
+	for {
+		waiting, cancel := ctx, func() {}
+		if x.pace.isWaiting() {
+			left := x.pace.timeLeft()
+			if left == 0 {
+				return next, nil
 			}
+			waiting, cancel = context.WithTimeout(ctx, left)
 		}
+		later, err := x.awaitValid(ctx, waiting)
 		cancel()
+
+		switch {
+		case ctx.Err() != nil:
+			return environment{}, ctx.Err()
+		case err != nil: // the time is up
+		case slices.Equal(later.vars, x.env.vars):
+			x.pace.dropChanges()
+			later.state.Settle(ctx, nil)
+		case !x.source.once:
+			next = later
+			x.pace.noteChange()
+		}
 	}
-	return next, nil
 }
 
 // awaitValid waits until the files make a valid environment, after a change or a repeated -check. It prints why
@@ -298,6 +311,7 @@ func (x *execution) awaitValid(ctx, waiting context.Context) (environment, error
 		if err == nil {
 			return next, nil
 		}
+		x.live.State().Settle(ctx, err)
 		x.reportKept(ctx, err)
 	}
 	return environment{}, waiting.Err()
@@ -316,6 +330,8 @@ type environment struct {
 	vars  []string // NAME=value, in order
 	paths []string // paths[i] is the file that vars[i] comes from
 	left  []string // the files that were skipped, because their variables are reserved
+
+	state *render.State // the state of the files that make the environment
 }
 
 // toEnvironment returns the files below a directory as environment variables.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/ha/doozer/client"
@@ -81,6 +82,13 @@ func (s *fileSource) addSavedFlags(fs *flag.FlagSet) {
 	})
 	fs.Var(subcmd.LimitFlag(&s.saved.Wait), "saved-wait",
 		fmt.Sprintf("use the copy of -saved after this `time` (default: %v)", client.DefaultSavedWait))
+}
+
+// announce makes the verb's mirrors confirm only the states that it settles. "doozer watchers" lists them under
+// the verb and the base name of its subject, which is a file or a command.
+func announce(inv *subcmd.Invocation, subject string) {
+	inv.Config.ManualConfirm = true
+	inv.Config.Program = "doozer " + inv.Verb.Name + " " + filepath.Base(subject)
 }
 
 // start connects, and loads the files.

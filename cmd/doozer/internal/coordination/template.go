@@ -10,16 +10,15 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/ha/doozer/client"
+	"github.com/ha/doozer/cmd/doozer/internal/child"
 	"github.com/ha/doozer/cmd/doozer/internal/localfile"
 	"github.com/ha/doozer/cmd/doozer/internal/render"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
-	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/textfile"
 )
 
@@ -39,6 +38,8 @@ var TemplateVerb = subcmd.Verb{
 		fs.StringVar(&r.glob, "glob", "",
 			"the files that the template may use, a `glob` (default: all outside of /ctl)")
 		fs.Var(&r.mode, "mode", cli.FileModeHelp)
+		r.pace.addQuietFlags(fs)
+		r.pace.addSpreadFlag(fs, "new text")
 		r.source.addSavedFlags(fs)
 		return r.run
 	},
@@ -109,6 +110,11 @@ For example:
 - When the text changes, each -check runs, the file is replaced atomically, and
   -reload runs. A bind mount, or a file in a read-only directory, is written in
   place. The file cannot be a pipe, a device or the template.
+- A single change is applied at once. Further changes of the text wait until
+  none has come for -quiet-period, so a burst causes few reloads. -spread
+  staggers the reloads of many machines.
+- "doozer watchers" and -wait count a change when -reload has succeeded. They
+  show a failed step as a rejection.
 - A failed -check, write or -reload is repeated, with pauses that grow from 1 s
   to a minute. With -once, doozer exits with the step's status. A new run does
   not repeat a failed -reload.
@@ -132,13 +138,21 @@ type rendering struct {
 	reloadTimeout time.Duration
 	mode          cli.FileMode
 	live          *render.Files
-	owed          bool    // the file was replaced, and reload has not succeeded since
-	printed       *[]byte // the latest text on standard output, or nil
+	owed          bool // the file was replaced, and reload has not succeeded since
+
+	pace    pacer
+	written *[]byte // the latest text in the output, or nil
+	tried   *[]byte // the text of the latest attempt to write the output, or nil
+	waiting []byte  // the latest text, while the pacer holds it back
 }
 
 func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []string) error {
 	source := args[0]
 	r.inv, r.name = inv, args[1]
+	if err := r.pace.checkQuietFlags(); err != nil {
+		return err
+	}
+	announce(inv, r.name)
 	from, err := localfile.StatRegular(source) // opening a pipe could block
 	if err != nil {
 		return err
@@ -167,26 +181,32 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 		return err
 	}
 	defer r.live.Close()
+	return r.follow(ctx)
+}
 
-	for paused := time.Duration(0); ; {
-		mayPass, err := r.renderAndReload(ctx)
+// follow renders and applies the text after each change, and repeats failed steps, until ctx ends.
+func (r *rendering) follow(ctx context.Context) error {
+	for retried := time.Duration(0); ; {
+		pause, mayPass, err := r.renderAndApply(ctx)
 		if ctx.Err() != nil {
-			return inv.OrInterrupted(subcmd.InterruptionError(ctx))
+			return r.inv.OrInterrupted(subcmd.InterruptionError(ctx))
 		}
 		if r.source.once {
 			return err
 		}
-		var pause time.Duration
 		if mayPass {
-			pause = r.reportRetry(ctx, err, paused)
+			pause = r.reportRetry(ctx, err, retried)
 		} else if err != nil {
 			r.inv.Report("%s", cli.OneLine(err))
 		}
-		if paused, err = awaitChangeOrRetry(ctx, r.live, pause); r.live.MayLoadAgain(err) {
+		if retried, err = awaitChangeOrRetry(ctx, r.live, pause); r.live.MayLoadAgain(err) {
 			err = r.source.load(ctx, r.live)
 		}
 		if err != nil {
-			return inv.OrInterrupted(err)
+			return r.inv.OrInterrupted(err)
+		}
+		if !mayPass {
+			retried = 0
 		}
 	}
 }
@@ -217,83 +237,6 @@ func (r *rendering) reportRetry(ctx context.Context, err error, last time.Durati
 	return pause
 }
 
-// followSaved renders the template when -saved keeps a copy of the files on the local disk. It renders
-// inside the mirror's validation callback, so that only states that yield a valid output file are saved.
-// A failed -reload does not reject a state: the server to reload may just be down.
-func (r *rendering) followSaved(ctx context.Context) error {
-	var mu sync.Mutex // held during a step; guards r and reloadErr
-	var isRendered bool
-	var reloadErr error
-	reloadFailed := make(chan struct{}, 1)
-	s := &r.source
-	s.inv, s.saved.AwaitValid, s.outageOnly = r.inv, !s.once, s.once
-	s.accept = func(ctx context.Context, v *client.View) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if s.once && isRendered {
-			return errors.New("later changes are ignored: with -once, the template is rendered only once")
-		}
-		r.live.TakeView(v)
-		if err := r.renderForCopy(ctx); err != nil {
-			return err
-		}
-		if isRendered, reloadErr = true, r.reloadIfOwed(ctx); reloadErr != nil && len(reloadFailed) == 0 {
-			reloadFailed <- struct{}{}
-		}
-		return nil
-	}
-	// retryReload repeats a failed -reload until it succeeds, while the mirror renders later changes.
-	retryReload := func() {
-		mu.Lock()
-		defer mu.Unlock()
-		for pause := time.Duration(0); reloadErr != nil && ctx.Err() == nil; {
-			pause = r.reportRetry(ctx, reloadErr, pause)
-			mu.Unlock()
-			isDue := wait.Sleep(ctx, pause)
-			if mu.Lock(); isDue {
-				reloadErr = r.reloadIfOwed(ctx)
-			}
-		}
-	}
-
-	m, err := s.mirror(ctx, r.glob)
-	switch {
-	case err != nil:
-	case s.once:
-		m.Close()
-		err = reloadErr
-	default:
-		for wait.ForChange(ctx, reloadFailed, 0) {
-			retryReload()
-		}
-		m.Close()
-		err = ctx.Err()
-	}
-	// Report the interruption, not the error of the hook that it stopped.
-	if ctx.Err() != nil && !errors.Is(err, ctx.Err()) {
-		err = subcmd.InterruptionError(ctx)
-	}
-	return r.inv.OrInterrupted(err)
-}
-
-// renderForCopy renders and writes the text, and returns an error if the files are not fit for the saved copy. A
-// failed write says nothing about the files, so it is repeated until it succeeds, except with -once.
-func (r *rendering) renderForCopy(ctx context.Context) error {
-	text, err := r.renderText(ctx)
-	for pause := time.Duration(0); err == nil; {
-		if err = r.writeText(ctx, text); err == nil || r.source.once || errors.As(err, new(checkError)) {
-			break
-		}
-		pause = r.reportRetry(ctx, err, pause)
-		wait.Sleep(ctx, pause)
-		err = ctx.Err()
-	}
-	if err != nil && !r.source.once && ctx.Err() == nil {
-		r.inv.Report("%s", cli.OneLine(err))
-	}
-	return err
-}
-
 // checkSaved returns an error if -saved lacks -glob, or would overwrite the template or its result.
 func (r *rendering) checkSaved(template string) error {
 	saved := r.source.saved.File
@@ -321,22 +264,64 @@ func isSamePlace(a, b string) bool {
 	return place(a) != "" && place(a) == place(b)
 }
 
-// renderAndReload renders the template. If the text has changed, it replaces the file, and runs the
-// command of -reload. It also repeats a -reload that has failed earlier. mayPass is true for an error that can
-// go away while the files and the user's permissions stay the same.
-func (r *rendering) renderAndReload(ctx context.Context) (mayPass bool, _ error) {
+// renderAndApply renders the template, and passes the text to applyText. mayPass is true for an error that can go
+// away while the files and the user's permissions stay the same.
+func (r *rendering) renderAndApply(ctx context.Context) (left time.Duration, mayPass bool, _ error) {
 	text, err := r.renderText(ctx)
 	if err != nil {
-		return !errors.As(err, new(validate.Error)) && !errors.Is(err, client.ErrPermission), err
+		r.pace.dropChanges()
+		r.live.State().Settle(ctx, err)
+		return 0, !errors.As(err, new(validate.Error)) && !errors.Is(err, client.ErrPermission), err
 	}
-	if err = r.writeText(ctx, text); err == nil {
-		err = r.reloadIfOwed(ctx)
-	}
-	return err != nil, err
+	r.noteText(text)
+	left, err = r.applyText(ctx, text, r.live.State(), checkAndWrite)
+	return left, err != nil, err
 }
 
+// noteText tells the pacer of a rendered text. Only a new text has to wait: not the first one, not that of the
+// output, and not one whose failed step is repeated.
+func (r *rendering) noteText(text []byte) {
+	switch {
+	case r.tried == nil, isSameText(r.tried, text), isSameText(r.written, text):
+		r.pace.dropChanges()
+	case !r.pace.isWaiting() || !bytes.Equal(r.waiting, text):
+		r.waiting = text
+		r.pace.noteChange()
+	}
+}
+
+// isSameText reports whether there is an old text, and whether it equals a text.
+func isSameText(old *[]byte, text []byte) bool { return old != nil && bytes.Equal(*old, text) }
+
+// applyText replaces the file and runs -reload if the text has changed, and settles the state that yields the text.
+// It also repeats a -reload that has failed earlier. If the text has to wait, applyText only returns the time left.
+func (r *rendering) applyText(
+	ctx context.Context, text []byte, state *render.State, steps writeSteps,
+) (left time.Duration, err error) {
+	if left = r.pace.timeLeft(); left > 0 {
+		return left, nil
+	}
+	r.tried = &text
+	if err = r.writeText(ctx, text, steps); err == nil {
+		r.written = &text
+		err = r.reloadIfOwed(ctx)
+	}
+	r.pace.noteApplied()
+	state.Settle(ctx, err)
+	return 0, err
+}
+
+// writeSteps says what writeText does with a text that has changed.
+type writeSteps int
+
+const (
+	checkAndWrite writeSteps = iota
+	onlyCheck                // run -check, and leave the output file as it is
+	onlyWrite                // the text has passed -check before
+)
+
 // writeText replaces the output file, or prints the text, if the text has changed.
-func (r *rendering) writeText(ctx context.Context, text []byte) error {
+func (r *rendering) writeText(ctx context.Context, text []byte, steps writeSteps) error {
 	if r.name == standardOutput {
 		return r.printText(text)
 	}
@@ -350,21 +335,16 @@ func (r *rendering) writeText(ctx context.Context, text []byte) error {
 	if err == nil && bytes.Equal(old, text) {
 		return r.mode.Apply(name)
 	}
-	err = r.replaceTarget(ctx, name, text)
-	r.owed = r.owed || err == nil
-	return err
+	return r.replaceTarget(ctx, name, text, steps)
 }
 
 // printText writes a text to standard output, unless it is the text that was printed last.
 func (r *rendering) printText(text []byte) error {
-	if r.printed != nil && bytes.Equal(*r.printed, text) {
+	if isSameText(r.written, text) {
 		return nil
 	}
 	_, err := r.inv.Out.Write(text)
-	if err = cmp.Or(err, r.inv.Out.Flush()); err == nil {
-		r.printed = &text
-	}
-	return err
+	return cmp.Or(err, r.inv.Out.Flush())
 }
 
 // renderText executes the template. It returns an error if the result is incomplete because the user may
@@ -398,34 +378,52 @@ func (r *rendering) reloadIfOwed(ctx context.Context) error {
 	return err
 }
 
+// errOnlyChecked keeps localfile.Replace from replacing the file with a text that has passed its check.
+var errOnlyChecked = errors.New("the text was only checked")
+
 // replaceTarget puts a new file in place if all checks accept it. If there was none before, it
 // prints that only the owner can read the file, since the server that needs it may run as another
 // user.
-func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte) error {
+func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte, steps writeSteps) error {
 	_, err := os.Stat(name)
 	first := errors.Is(err, fs.ErrNotExist)
 	var check func(staged string) error
-	if len(r.checks) > 0 {
-		check = func(staged string) error {
-			hook := subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}
-			if err := r.checks.forEach(func(i int) error { return r.runShell(ctx, hook, r.checks[i].value, staged) }); err != nil {
-				return checkError{err}
-			}
-			return nil
-		}
+	switch {
+	case steps == onlyCheck:
+		check = func(staged string) error { return cmp.Or(r.runChecks(ctx, staged), errOnlyChecked) }
+	case steps == checkAndWrite && len(r.checks) > 0:
+		check = func(staged string) error { return r.runChecks(ctx, staged) }
 	}
-	err = localfile.Replace(name, r.mode, text, check)
-	if err == nil && first && r.mode.Asked == 0 {
+	if err = localfile.Replace(name, r.mode, text, check); errors.Is(err, errOnlyChecked) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if r.owed = true; first && r.mode.Asked == 0 {
 		r.inv.Report("%s is new, and only you can read it; -mode 644 lets others read it", r.name)
 	}
-	return err
+	return nil
 }
 
-// runShell runs a command in a shell, unless it is empty.
+// runChecks runs each -check on a file. Its error is a checkError.
+func (r *rendering) runChecks(ctx context.Context, file string) error {
+	hook := subcmd.Hook{Flag: "-check", Limit: r.checkTimeout}
+	if err := r.checks.forEach(func(i int) error { return r.runShell(ctx, hook, r.checks[i].value, file) }); err != nil {
+		return checkError{err}
+	}
+	return nil
+}
+
+// runShell runs a command in a shell, unless it is empty. The error names the flag and not the command, which can
+// contain a secret: other users see the error in "doozer watchers".
 func (r *rendering) runShell(ctx context.Context, h subcmd.Hook, command, file string) error {
 	if command == "" {
 		return nil
 	}
-	return r.inv.RunCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
+	err := r.inv.RunCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
 		bytes.NewReader(nil))
+	if ended, ok := errors.AsType[child.EndedError](err); ok {
+		return subcmd.ErrorLike(err, "%s failed: exit status %d", h.Flag, ended.Status)
+	}
+	return err
 }

@@ -23,6 +23,7 @@ type Files struct {
 	once   onceRead // what ReadOnce has read
 	mirror *client.Mirror
 	view   *client.View // the snapshot of the mirror from which the files were taken
+	state  *State       // the state of that view; nil before the first one
 	files  map[string]client.File
 	order  []string // the cached result of inOrder, or nil
 
@@ -178,10 +179,12 @@ func (l *Files) Next(ctx context.Context) error {
 		}
 		// A new view without changes means that the mirror has read all files again, as after a change of
 		// the access rules.
-		isReread := len(v.ChangesSince(l.view)) == 0
+		isReread, state := len(v.ChangesSince(l.view)) == 0, l.state
 		if l.TakeView(v) || isReread {
 			return nil
 		}
+		l.state = state // only hidden files have changed
+		state.extendTo(v)
 	}
 }
 
@@ -205,7 +208,7 @@ func (l *Files) TakeView(v *client.View) (differ bool) {
 			l.files[ev.Path], _ = v.Get(ev.Path)
 		}
 	}
-	l.view = v
+	l.view, l.state = v, &State{view: v}
 	return differ
 }
 

@@ -146,6 +146,9 @@
 // [Client.WithCopy] keeps a copy in a file, so that a program can start while the cluster is
 // down.
 //
+// A mirror tells the cluster when it rejects a change, and on request which revision the program runs: see
+// [Client.Watchers] and Config.ManualConfirm.
+//
 // # Sessions, locks and elections
 //
 // A [Session] is renewed in the background. It ends with Close, or when the cluster cannot be
@@ -256,7 +259,7 @@ package client
 //   - verbs.go, read_options.go, reason.go, holder.go: calls with one answer.
 //   - txn*.go, settle.go: transactions, and writes with an unknown outcome.
 //   - glob.go, old_nodes.go: what a path stands for, and transactions at nodes of release 1.11.0.
-//   - walk.go, search.go, read_all.go, past.go, watch.go, clients.go: listings, history, watches and statistics.
+//   - walk.go, search.go, read_all.go, past.go, watch*.go, clients.go: listings, history, watches and statistics.
 //   - file_list.go, view.go, *mirror*.go, saved_copies.go, load.go, decode.go, discovery*.go: local caches.
 //   - session*.go: sessions and their renewal.
 //   - lock*.go, election.go, barrier.go, service*.go: recipes, built on sessions.

@@ -67,4 +67,5 @@
 //	stream.go         Stream, its queue, and dedicated connections for slow readers
 //	watch_cursor.go   the position of a watch
 //	progress.go       advancing the position of a quiet watch
+//	report.go         when a mirror tells its node what the program runs
 package conn

@@ -12,7 +12,7 @@ const (
 	rejectionPause = time.Second
 	// interimDelay is how long a mirror that is not done with an ask holds back its answer. An ask often arrives
 	// together with the change, and one report then suffices.
-	interimDelay = 50 * time.Millisecond
+	interimDelay = 100 * time.Millisecond
 )
 
 // Stage is a point in a mirror's sequence of views. Revisions alone would not order the views, since they can begin

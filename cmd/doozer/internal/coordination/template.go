@@ -423,7 +423,7 @@ func (r *rendering) runShell(ctx context.Context, h subcmd.Hook, command, file s
 	err := r.inv.RunCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
 		bytes.NewReader(nil))
 	if ended, ok := errors.AsType[child.EndedError](err); ok {
-		return subcmd.ErrorLike(err, "%s failed: exit status %d", h.Flag, ended.Status)
+		return subcmd.ExitError{Status: ended.Status, Err: fmt.Errorf("%s failed: exit status %d", h.Flag, ended.Status)}
 	}
 	return err
 }

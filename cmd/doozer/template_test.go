@@ -87,15 +87,14 @@ func (r *templateRun) expect(rev int64, state proto.Watcher_State, message strin
 	return w
 }
 
-func TestTemplateReloadsTwiceInABurst(t *testing.T) {
+func TestTemplateReloadsThreeTimesInABurst(t *testing.T) {
 	eachTemplate(t, "0", nil, func(t *testing.T, r *templateRun) {
 		for i := range 20 {
 			r.set("/c/v", fmt.Sprint(101+i))
-			time.Sleep(250 * time.Millisecond)
-			assert.Equal(t, "0 101", r.reloads())
+			time.Sleep(260 * time.Millisecond)
 		}
 		time.Sleep(time.Second)
-		assert.Equal(t, "0 101 120", r.reloads())
+		assert.Equal(t, "0 101 113 120", r.reloads())
 
 		// Changes that leave the text alone are no burst.
 		for range 8 {
@@ -104,7 +103,7 @@ func TestTemplateReloadsTwiceInABurst(t *testing.T) {
 		}
 		r.set("/c/v", "7")
 		time.Sleep(10 * time.Millisecond)
-		assert.Equal(t, "0 101 120 7", r.reloads())
+		assert.Equal(t, "0 101 113 120 7", r.reloads())
 	})
 }
 

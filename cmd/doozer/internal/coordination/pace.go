@@ -13,8 +13,9 @@ import (
 
 const (
 	defaultQuietPeriod = time.Second
-	// maxDelayPeriods is the default of -max-delay, in quiet periods.
-	maxDelayPeriods = 5
+	// maxDelayPeriods is the default of -max-delay, in quiet periods. The delay has to stay well below the
+	// "register -drain 5" of the manual, or a proxy would still call a server that has stopped.
+	maxDelayPeriods = 3
 )
 
 // pacer decides when template and exec apply a change. A change after a quiet period is ready at once. A change

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -91,6 +93,34 @@ func TestInstanceValues(t *testing.T) {
 		expectInstances(discover(), "the listing")
 		n.Kill(t)
 		expectInstances(discover(), "the copy")
+	})
+}
+
+// A discovery shows when a check begins and ceases to warn, and the instance stays active.
+func TestDiscoveryShowsWarnings(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		c := startNode(t, steadyConfig()).pinnedClient(t)
+		var warns atomic.Bool
+		check := HealthCheck{Passed: true, Run: func(context.Context) error {
+			if warns.Load() {
+				return Warn(errors.New("disk"))
+			}
+			return nil
+		}}
+		r := require.Value(c.RegisterChecked(t.Context(), "web", "a", []byte("h:1"), check))(t)
+		defer r.Close(t.Context())
+		d := require.Value(c.Discover(t.Context(), "web"))(t)
+		defer d.Close()
+
+		var seen []bool
+		for list, err := range d.Updates(t.Context()) {
+			assert.T(t, err == nil && len(list) == 1 && !list[0].Standby, err, list)
+			if seen = append(seen, list[0].Warning); len(seen) == 3 {
+				break
+			}
+			warns.Store(!list[0].Warning)
+		}
+		assert.Equal(t, []bool{false, true, false}, seen)
 	})
 }
 

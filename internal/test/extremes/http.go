@@ -120,7 +120,7 @@ var httpFields = map[string]func(*Source) any{
 	"ttl":       func(s *Source) any { return OneOf(s, "1s", "1s", "1h") },
 	"text":      func(s *Source) any { return s.Text(store.MaxPath) },
 	"label":     func(s *Source) any { return s.Text(200) },
-	"check":     func(s *Source) any { return OneOf(s, "passing", "failing") },
+	"check":     func(s *Source) any { return OneOf(s, "passing", "warning", "failing") },
 	"take":      func(s *Source) any { return OneOf(s, "free", "abandoned") },
 
 	"Doozer-Check-Output": func(s *Source) any { return url.PathEscape(s.Text(2000)) },

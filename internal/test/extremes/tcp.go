@@ -86,8 +86,9 @@ var verbs = map[string]struct {
 	"REGISTER": {Ordinary, func(s *Source, q *request) {
 		q.Path, q.Session = new(s.Path()), new(s.Session())
 		q.Value = toJSON(proto.Registration{
-			Value: []byte(s.Text(64 << 10)), Check: OneOf(s, proto.CheckPassing, proto.CheckFailing), Output: s.Text(2000),
-			Since: OneOf(s, 0, s.Rev()), Take: OneOf(s, proto.TakeAny, proto.TakeFree, proto.TakeAbandoned),
+			Value: []byte(s.Text(64 << 10)), Check: OneOf(s, proto.CheckPassing, proto.CheckWarning, proto.CheckFailing),
+			Output: s.Text(2000),
+			Since:  OneOf(s, 0, s.Rev()), Take: OneOf(s, proto.TakeAny, proto.TakeFree, proto.TakeAbandoned),
 			Keep: s.OneIn(8), DryRun: s.OneIn(8),
 		})
 	}},

@@ -77,10 +77,20 @@ func (l *Files) listInstances(service string) (list []instance, err error) {
 		list = append(list, instance{
 			ID: path.Base(f.Path), Host: host, Port: int(in.Port), Priority: int(in.Priority), Weight: int(in.Weight),
 			Tags: append([]string{}, in.Tags...), Meta: meta,
-			addr: in.String(), rank: in.Rank(), warns: services.HasWarning(l.files[f.Path].Fields),
+			addr: in.String(), rank: in.Rank(), warns: l.hasWarning(f.Path),
 		})
 	}
 	return markStandbys(list), err
+}
+
+// hasWarning reports whether the check of the instance at a path warns. It prefers the view, because l.files
+// keeps the unchanged files of a saved copy, which lack their fields.
+func (l *Files) hasWarning(path string) bool {
+	f := l.files[path]
+	if l.view != nil {
+		f, _ = l.view.Get(path)
+	}
+	return services.HasWarning(f.Fields)
 }
 
 // selectByTag returns the instances that have a tag, or those that lack it. Like DNS, it ignores case.

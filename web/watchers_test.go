@@ -21,6 +21,7 @@ func openMirrors(t *testing.T, url, method, address, body, mirrors string) (*rea
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url+address, strings.NewReader(body))
 	assert.Equal(t, nil, err)
+	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set(programHeader, "shop[31]@web7")
 	r.Header.Set(mirrorsHeader, mirrors)
 	resp, err := (&http.Client{Timeout: patience}).Do(r)
@@ -65,7 +66,7 @@ func TestMirrorOverHTTPIsAskedAndListed(t *testing.T) {
 
 		report := fmt.Sprintf(`{"stream":%q,"reports":[{"watch":%d,"number":1,"checked":2,"rev":1,"rejection":"no number"}]}`,
 			stream.Header.Get(streamHeader), c.watch)
-		assert.Equal(t, http.StatusNoContent, call(t, "POST", url+"/v1/reports", report).status)
+		assert.Equal(t, http.StatusNoContent, call(t, "POST", url+"/v1/reports", report, "Content-Type", "application/json").status)
 		s := <-listed
 		s.Rows[0].SinceMS = 0
 		assert.Equal(t, []any{watchers.Rejected, []watchers.Row{{

@@ -75,8 +75,9 @@ export class Reporter {
   private checked = 0; // the mirror has applied or rejected all changes up to this revision; 0 while it reads all files
   private rev = 0; // the revision of the files that the program has; 0 if that is none of this cluster
   private rejection = "";
+  private hasSentRejection = false; // true if the latest report had a rejection
   private since = 0; // when the mirror began to run `rev`, or to reject
-  private unaskedAt = -Infinity; // when the latest unasked report was or is due
+  private unaskedAt = -Infinity; // when the latest unasked rejection was or is due
 
   /** With the client's id and the glob, `place` identifies the mirror. */
   constructor(
@@ -97,14 +98,13 @@ export class Reporter {
   noteState(checked: number, rev: number, rejected: Rejected | undefined): void {
     const rejection = rejected ? messageOf(rejected) : "";
     const now = performance.now();
-    const isNews = rejection !== "" || this.rejection !== "";
     if (!(rejection && this.rejection)) [this.rev, this.since] = [rev, now];
     if (this.rev > checked) this.rev = 0; // The files are from a cluster that this one has replaced.
     this.checked = Math.max(this.checked, checked);
     this.rejection = rejection;
-    if (this.asks.length > 0 && this.takeAsks()) {
+    if ((this.asks.length > 0 && this.takeAsks()) || (this.hasSentRejection && !rejection)) {
       this.post(now);
-    } else if (isNews) {
+    } else if (rejection) {
       if (this.unaskedAt <= now) this.unaskedAt = Math.max(now, this.unaskedAt + unaskedPause);
       this.post(this.unaskedAt);
     }
@@ -128,6 +128,7 @@ export class Reporter {
   formatReport(watch: number): string {
     const { checked, rev, rejection, since } = this;
     if (!checked) return "";
+    this.hasSentRejection = rejection !== "";
     const number = ++this.#reporting.count;
     return JSON.stringify({ watch, number, checked, rev, since_ms: Math.round(performance.now() - since), rejection: rejection || undefined });
   }

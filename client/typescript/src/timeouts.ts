@@ -213,7 +213,7 @@ export const lingerTime = 10_000;
 export const reportDelay = 2;
 /** A mirror that has not reached an ask says so after this many milliseconds. Most checks end sooner, and then one report is enough. */
 export const behindDelay = 100;
-/** The least milliseconds between two reports of a mirror for which no node has asked. */
+/** The least milliseconds between two rejections that a mirror reports unasked. */
 export const unaskedPause = 1000;
 /** The milliseconds for each step of a request with reports: the dial, the handshake and the answer. */
 export const reportTimeout = 5000;

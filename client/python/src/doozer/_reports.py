@@ -96,8 +96,9 @@ class Reporter:
         self._checked = 0  # the mirror has applied or rejected all changes up to this revision; 0 while it reads all files
         self._rev = 0  # the revision of the files that the program has; 0 if that is none of this cluster
         self._rejection = ""
+        self._has_sent_rejection = False  # true if the latest report had a rejection
         self._since = 0.0  # when the mirror began to run _rev, or to reject
-        self._unasked_at = -inf  # when the latest unasked report was or is due
+        self._unasked_at = -inf  # when the latest unasked rejection was or is due
 
     def note_reread(self) -> None:
         """Confirm nothing until the next state, since the files may be from another cluster, with lower revisions."""
@@ -110,15 +111,14 @@ class Reporter:
             return
         rejection, now = "" if rejected is None else _message_of(rejected), time.monotonic()
         with self._lock:
-            is_news = bool(rejection or self._rejection)
             if not (rejection and self._rejection):
                 self._rev, self._since = rev, now
             if self._rev > checked:  # The files are from a cluster that this one has replaced.
                 self._rev = 0
             self._checked, self._rejection = max(self._checked, checked), rejection
-            if self._asks and self._take_asks():
+            if (self._asks and self._take_asks()) or (self._has_sent_rejection and not rejection):
                 self._post(now)
-            elif is_news:
+            elif rejection:
                 if self._unasked_at <= now:
                     self._unasked_at = max(now, self._unasked_at + UNASKED_PAUSE)
                 self._post(self._unasked_at)
@@ -141,6 +141,7 @@ class Reporter:
         with self._lock:
             if not self._checked:
                 return ""
+            self._has_sent_rejection = bool(self._rejection)
             report: dict[str, object] = {"watch": index, "number": next(self._reporting.counter), "checked": self._checked}
             report |= {"rev": self._rev, "since_ms": round(1000 * (time.monotonic() - self._since))}
             return json.dumps(report | {"rejection": self._rejection} if self._rejection else report, separators=(",", ":"))

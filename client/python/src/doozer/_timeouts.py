@@ -148,7 +148,7 @@ RECONNECT_PAUSE = 2.0, 10.0
 REPORT_DELAY = 0.002
 # A mirror that has not reached an ask says so after this time. Most checks end sooner, and then one report is enough.
 BEHIND_DELAY = 0.1
-# The least time between two reports of a mirror for which no node has asked.
+# The least time between two rejections that a mirror reports unasked.
 UNASKED_PAUSE = 1.0
 # The time for each step of a request with reports: the dial, the handshake and the answer.
 REPORT_TIMEOUT = 5.0

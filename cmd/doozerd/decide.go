@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode"
 
 	"golang.org/x/term"
 
@@ -164,18 +163,7 @@ func commandFor(opt *options, typed map[string]bool) string {
 				value = path
 			}
 		}
-		words = append(words, "-"+name, quoteForShell(value))
+		words = append(words, "-"+name, cli.ShellWord(value))
 	}
 	return strings.Join(words, " ")
-}
-
-// quoteForShell quotes a word for a POSIX shell, if necessary.
-func quoteForShell(word string) string {
-	isSpecial := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/.,:_-", r)
-	}
-	if !strings.ContainsFunc(word, isSpecial) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

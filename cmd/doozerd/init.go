@@ -89,7 +89,7 @@ func keepClusterFile(stdout io.Writer, path string, asked *setup.Cluster) error 
 		return fmt.Errorf("%v\n%s exists, and may have the only copy of a cluster's secrets: "+
 			"use it, or name another file with -o", err, path)
 	}
-	_, err = fmt.Fprintf(stdout, "%s describes the cluster %s already: nothing has changed.\n", quoteForShell(path), c.Name)
+	_, err = fmt.Fprintf(stdout, "%s describes the cluster %s already: nothing has changed.\n", cli.ShellWord(path), c.Name)
 	return err
 }
 
@@ -101,6 +101,6 @@ func printWritten(stdout io.Writer, path string, c *setup.Cluster) error {
 	}
 	_, err := fmt.Fprintf(stdout, "Wrote %s for the cluster %s at %s.\n"+
 		"Keep it private, and keep a copy. Now join each machine:\n\n    %s%[1]s\n",
-		quoteForShell(path), c.Name, strings.Join(c.Peers, ", "), join)
+		cli.ShellWord(path), c.Name, strings.Join(c.Peers, ", "), join)
 	return err
 }

@@ -185,16 +185,16 @@ func (v *joinVerb) printPlan(plan *setup.Plan, changed []string, pending setup.E
 // printStart prints the command that starts a node or a backup which was installed with -dir. For a
 // running one, it does so only if the effect of the changes calls for a restart.
 func (v *joinVerb) printStart(ctx context.Context, plan *setup.Plan, effect setup.Effect) error {
-	path := func(name string) string { return quoteForShell(v.machine.Path(name)) }
+	path := func(name string) string { return cli.ShellWord(v.machine.Path(name)) }
 	login := "-client-file " + path(setup.ClientFile)
 	if v.cluster.Secret(secretenv.RWVariable) == "" { // without a secret, join writes no client file
-		login = "-a " + quoteForShell(strings.Join(v.cluster.Peers, ","))
+		login = "-a " + cli.ShellWord(strings.Join(v.cluster.Peers, ","))
 	}
 	start := "doozerd -config " + path(setup.SettingsFile)
 	if v.backup {
-		start = fmt.Sprintf("doozer-backup run %s -d %s", login, quoteForShell(v.machine.DataDir))
+		start = fmt.Sprintf("doozer-backup run %s -d %s", login, cli.ShellWord(v.machine.DataDir))
 		for _, word := range plan.BackupArgs() {
-			start += " " + quoteForShell(word)
+			start += " " + cli.ShellWord(word)
 		}
 	}
 	action := "Start it, and look at the cluster, with:\n\n    " + start

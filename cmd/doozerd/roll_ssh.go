@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ha/doozer/cmd/doozerd/internal/roll"
+	"github.com/ha/doozer/cmd/internal/cli"
 )
 
 const (
@@ -91,7 +92,7 @@ func runAfterMarker(ctx context.Context, c roll.Command) (refusal string, err er
 func runOverSSH(ctx context.Context, prefix string, c roll.Command) error {
 	line := prefix + "sudo"
 	for _, word := range c.Args {
-		line += " " + quoteForShell(word)
+		line += " " + cli.ShellWord(word)
 	}
 	cmd := exec.CommandContext(ctx, "ssh", "-T", "-o", "ServerAliveInterval=15", c.Host, line)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, c.Stdout, c.Stderr

@@ -104,7 +104,7 @@ func (v *rotateVerb) reportProgress(ctx context.Context, step setup.Step) (err e
 		// have recreated the file after "rotate finish".
 		if at == "" {
 			return errors.Join(fmt.Errorf("%s shows no rotation, so nothing was replaced. Start one with: doozerd rotate begin %s",
-				v.path, quoteForShell(v.path)), v.checkMachines(ctx))
+				v.path, cli.ShellWord(v.path)), v.checkMachines(ctx))
 		}
 		when = ", at " + at
 	}
@@ -116,7 +116,7 @@ func (v *rotateVerb) reportProgress(ctx context.Context, step setup.Step) (err e
 		_, err = fmt.Fprintln(v.out, "All machines run with it, and no rotation is under way.")
 	default:
 		_, err = fmt.Fprintf(v.out, "All machines run with it. The next step is: doozerd rotate %s %s\n",
-			next, quoteForShell(v.path))
+			next, cli.ShellWord(v.path))
 	}
 	return err
 }
@@ -142,7 +142,7 @@ func (v *rotateVerb) confirmStep(ctx context.Context, step setup.Step) error {
 
 // listTasks returns what the operator has to do after a step. next is the cluster file after that step.
 func (v *rotateVerb) listTasks(step setup.Step, next *setup.Cluster) string {
-	file := quoteForShell(v.path)
+	file := cli.ShellWord(v.path)
 	tasks := []string{"Take it to all machines: doozerd roll " + file}
 	then := fmt.Sprintf("Continue with: doozerd rotate %s %s", next.NextStep(), file)
 	switch step {
@@ -216,7 +216,7 @@ func (v *rotateVerb) checkMachines(ctx context.Context) error {
 	for _, path := range files.backups() {
 		if err := c.CheckBackup(ctl.ParseBackupRotation(files[path+ctl.RotationSuffix])); err != nil {
 			errs = append(errs, fmt.Errorf("the backup %s %w. If it is retired, run: doozer del %s -1",
-				path, err, quoteForShell(path)))
+				path, err, cli.ShellWord(path)))
 		}
 	}
 	return errors.Join(append(errs, unknown)...)

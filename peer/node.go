@@ -71,7 +71,7 @@ type node struct {
 	users        rights.Users
 	audit        audit.Log
 	faults       atomic.Pointer[checkup.Faults] // the faults that checkMembers has found at other members
-	journals     otherJournals
+	statuses     otherStatuses
 	trees        *compare.Comparer
 	census       census.Census
 	// congested says that the links are saturated. The server then stops reading a connection that has
@@ -327,7 +327,7 @@ func (n *node) answerQuestion(conn *proto.Conn) {
 	var err error
 	switch verb := req.GetVerb(); {
 	case verb == proto.Request_STATUS && n.cfg.OwnJournal != nil:
-		err = n.sendJournal(conn, &req)
+		err = n.sendBriefStatus(conn, &req)
 	case verb == compare.Verb:
 		limit.Stop()
 		err = n.trees.Answer(n.life.ctx, conn, req.Value)

@@ -260,8 +260,20 @@ func (rq *request) assess(st *proto.Status, err error) health.Verdict {
 	}
 	visible.HideStatus(st, rq.who.User())
 	facts := health.ReadFacts(st, rq.cfg.Store.View())
-	facts.Busiest = rq.busiestClient
+	facts.Busiest, facts.OtherRejections = rq.busiestClient, rq.otherRejections
 	return health.Assess(facts)
+}
+
+// rejectionsWithin limits how long a verdict waits for the rejections at the other nodes.
+const rejectionsWithin = 250 * time.Millisecond
+
+// otherRejections returns the rejections at the other nodes, as far as the sender may see them.
+func (rq *request) otherRejections() []proto.Rejection {
+	ctx, cancel := context.WithTimeout(rq.ctx, rejectionsWithin)
+	defer cancel()
+	others := &proto.Status{Rejections: rq.cfg.Node.OtherRejections(ctx)}
+	visible.HideStatus(others, rq.who.User())
+	return others.Rejections
 }
 
 // verdictText returns a verdict with a line for each finding.

@@ -53,6 +53,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if st.SessionUse != nil {
 		st.SessionUse.User = "" // Metrics name no client.
 	}
+	for i := range st.Rejections {
+		st.Rejections[i].Glob = "" // Clients choose their globs, and each new label would be a new series.
+	}
 	healthMetrics(to, health.Assess(health.ReadFacts(st, c.cfg.Store.View())))
 	c.nodeMetrics(to, st)
 	c.storeMetrics(to, st)

@@ -40,9 +40,11 @@ type Node interface {
 	Watchers(ctx context.Context, q *proto.WatchersQuery) *proto.Watchers
 	// ForwardReports passes the reports of mirrors to the node with an id, which serves their stream.
 	ForwardReports(ctx context.Context, id string, reports []*proto.ForwardedReport) error
-	// Journals returns the state of the other nodes' journals by node id, as of some seconds ago. The
-	// caller must not change the map.
+	// Journals returns the state of the other nodes' journals by node id, as of some seconds ago.
 	Journals() map[string]*proto.OwnJournal
+	// OtherRejections returns the rejections at the other nodes, as of some seconds ago. The first call after a
+	// pause waits for these nodes, until ctx ends.
+	OtherRejections(ctx context.Context) []proto.Rejection
 	// IsSick reports whether a majority of the members calls the node sick, or the node has lost quorum.
 	// Each response says so then.
 	IsSick() bool

@@ -62,6 +62,7 @@ var (
 	causeLag           = Cause{"lag", runbook + "a-node-is-slow"}
 	causeNetwork       = Cause{"network", runbook + "the-network-is-slow"}
 	causeSlow          = Cause{"slow", runbook + "a-node-is-slow"}
+	causeRejected      = Cause{"rejected", "mirrors.md#when-programs-reject-a-change"}
 )
 
 // Section returns the page of the manual and the heading with the steps for a cause, as in

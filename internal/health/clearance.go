@@ -84,7 +84,8 @@ func (all *obstacles) addOnce(o Obstacle) {
 	}
 }
 
-// VerifyCluster returns nil only if the whole cluster is healthy, and no change is under way.
+// VerifyCluster returns nil only if the whole cluster is healthy, and no change is under way. Programs that
+// reject their files are no obstacle.
 func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 	var found obstacles
 	verdict := Assess(f)
@@ -93,7 +94,7 @@ func VerifyCluster(f Facts, syncs *Syncs) []Obstacle {
 			for _, shortage := range f.memoryShortages() {
 				found.addOnce(shortage)
 			}
-		} else if finding.State != Well {
+		} else if finding.State != Well && finding.Cause != causeRejected {
 			found.add(finding.Name, finding.Why)
 		}
 	}

@@ -73,6 +73,9 @@ type Facts struct {
 	// Busiest returns the client that causes most of the load, or "". It asks all nodes, so it is
 	// called only if a member is slow. It may be nil, and names clients only to administrators and monitors.
 	Busiest func() string
+	// OtherRejections returns the rejections at the nodes whose statuses the observer lacks. It may be nil, and is
+	// not called without a quorum.
+	OtherRejections func() []proto.Rejection
 
 	// Waiting are nodes that serve no clients yet. Assess uses them only if Status is nil.
 	Waiting []Wait
@@ -124,7 +127,8 @@ func Assess(f Facts) Verdict {
 	}
 	// The following findings can last for days. They are added last, so that they do not suppress
 	// suspectMajority.
-	found = append(found, collect(f.nodesWithoutMemory(), f.newJournals(), f.differingTiming(), f.unfinishedRotation())...)
+	found = append(found, collect(f.nodesWithoutMemory(), f.newJournals(), f.differingTiming(), f.unfinishedRotation(),
+		f.rejectedFiles())...)
 	if len(found) == 0 {
 		return Verdict{f.well()}
 	}

@@ -72,6 +72,15 @@ var situations = []struct {
 	{3, func(f *Facts) { f.Status.Trees.Contradictions = 1 },
 		"at risk contradiction: a:1 (A) has received two values for one log entry"},
 
+	{3, func(f *Facts) {
+		other := *f.Status
+		other.Rejections = []proto.Rejection{{Glob: "/a/b/**", Mirrors: 2}, {Glob: "/a/c", Mirrors: 1}}
+		f.Others = []*proto.Status{&other}
+		f.OtherRejections = func() []proto.Rejection { return []proto.Rejection{{Glob: "/a/c"}, {Glob: "/d"}} }
+	}, "at risk rejected: programs reject /a/b/**, /a/c, /d, so they ignore changes, and may fail to restart"},
+	{3, func(f *Facts) { f.Status.Rejections = []proto.Rejection{{Mirrors: 2}} },
+		"at risk rejected: programs reject their files, so they ignore changes, and may fail to restart"},
+
 	{3, func(f *Facts) { silenceMembers(f, 2) },
 		"at risk silent: c:1 (C) is unreachable, but the cluster still has quorum; one more failure would stop writes"},
 	{5, func(f *Facts) {

@@ -162,6 +162,9 @@ func (n *Node) ForwardReports(context.Context, string, []*proto.ForwardedReport)
 // Journals implements api.Node.
 func (n *Node) Journals() map[string]*proto.OwnJournal { return nil }
 
+// OtherRejections implements api.Node.
+func (n *Node) OtherRejections(context.Context) []proto.Rejection { return nil }
+
 // IsSick implements api.Node.
 func (n *Node) IsSick() bool { return n.Sick.Load() }
 

@@ -48,6 +48,8 @@ var StatusVerb = subcmd.Verb{
 - "recovery is on" means that the cluster is persistent.
 - -o json has each node's full report in "says".
 - Exit status 127: no quorum. The list can be stale.
+- Programs that reject their files put the cluster at risk: see "doozer
+  watchers". They are no obstacle for -wait or -may-stop.
 - status names each node that needs a restart to apply changed settings.
 
 With -wait or -may-stop, status prints only a verdict, also with -o json. The

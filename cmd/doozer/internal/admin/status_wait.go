@@ -137,6 +137,8 @@ func printClearance(inv *subcmd.Invocation, c health.Clearance, stopping string)
 		return inv.PrintJSON(c)
 	case c.OK && stopping != "":
 		return inv.Printf("yes: %s may stop\n", subcmd.QuotedWord(stopping))
+	case c.OK && c.State != health.Well: // reportFaults has named the programs' fault
+		return inv.Printf("yes: the nodes are well\n")
 	case c.OK:
 		return inv.Printf("yes: the cluster is well\n")
 	}

@@ -211,3 +211,19 @@ tests:
       - expr: count(ALERTS{alertname="DoozerMixedClusters", alertstate="firing"})
         eval_time: 13m
         exp_samples: [{labels: "{}", value: 1}]
+
+  - name: mirrors that reject their files raise one alert, also while they move to another node
+    interval: 30s
+    input_series:
+      - {series: 'doozerd_mirrors_rejecting{job="doozer", instance="a"}', values: 0 2 2 0x7}
+      - {series: 'doozerd_mirrors_rejecting{job="doozer", instance="b"}', values: 0 1 1 3x4 0x2}
+      - {series: 'doozerd_health_info{job="doozer", instance="b", state="at risk", cause="rejected"}', values: _ 1x6 stale}
+      - {series: 'up{job="doozer", instance="b"}', values: 1x10}
+      - {series: 'doozerd_health{job="doozer", instance="b"}', values: 0 1x6 0x2}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: DoozerMirrorsReject, exp_alerts: []}
+      - {eval_time: 5m, alertname: DoozerMirrorsReject, exp_alerts: []}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="DoozerMirrorsReject"}', value: 1}]

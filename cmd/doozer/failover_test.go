@@ -49,7 +49,7 @@ func failoverCommands() []string {
 // surveyCommands returns the commands that turn to each node, also a failed one. They wait for a
 // silent node once, since it may only have stalled.
 func surveyCommands() []string {
-	return []string{"status", "members", "clients", "log /a/x", "client-file -n refresh client"}
+	return []string{"status", "members", "clients", "watchers /a", "log /a/x", "client-file -n refresh client"}
 }
 
 // waitingCommands returns the commands that wait at a node when it fails.

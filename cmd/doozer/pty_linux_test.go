@@ -131,6 +131,11 @@ func TestDeldirAsks(t *testing.T) {
 	assert.Equal(t, 0, run([]string{"-a", addr, "put", ctl.Format, "1"}, nil, io.Discard, io.Discard))
 	testnode.Write(t, addr, "/d/a")
 	testnode.Write(t, addr, "/d/b/c")
+	follower, err := client.Dial(t.Context(), addr)
+	assert.Equal(t, nil, err)
+	defer follower.Close()
+	_, err = follower.Mirror(t.Context(), "/d/b/*")
+	assert.Equal(t, nil, err)
 	for _, c := range []struct {
 		answer  string
 		changes bool // another client writes a file before the answer
@@ -147,6 +152,7 @@ func TestDeldirAsks(t *testing.T) {
 		cmd.Env = append(os.Environ(), "DOOZER_URI="+addr)
 		rest, status := answerOnTerminal(t, cmd, func(question string) {
 			assert.T(t, strings.HasSuffix(question, " files below /d?"), question)
+			assert.T(t, strings.Contains(question, "1 program follows the files"), question)
 			if c.changes {
 				testnode.Write(t, addr, "/d/new")
 			}

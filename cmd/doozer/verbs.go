@@ -56,7 +56,7 @@ func program(inv *subcmd.Invocation) *cli.Program {
 				files.SetVerb, files.AddVerb, files.DelVerb, files.DeldirVerb, files.StatVerb, files.FindVerb,
 				files.TreeVerb, bulk.DiffVerb, bulk.CpVerb, bulk.MvVerb, files.TxnVerb),
 			inv.BindVerbs("Configuration",
-				bulk.ImportVerb, bulk.ExportVerb, coordination.TemplateVerb, coordination.ExecVerb),
+				bulk.ImportVerb, bulk.ExportVerb, files.WatchersVerb, coordination.TemplateVerb, coordination.ExecVerb),
 			inv.BindVerbs("Coordination",
 				coordination.LockVerb, coordination.ElectVerb, coordination.LeaderVerb, coordination.LocksVerb,
 				coordination.RegisterVerb, coordination.ServicesVerb, coordination.DrainVerb, coordination.UndrainVerb,

@@ -46,6 +46,14 @@ type Goal struct {
 // IsSelective reports whether the goal reverts only selected changes, and not everything since g.Rev.
 func (g *Goal) IsSelective() bool { return g.selected != nil }
 
+// SelectedFiles returns the files of the changes that a selective goal reverts, in any order, or else nil.
+func (g *Goal) SelectedFiles() []string {
+	if !g.IsSelective() {
+		return nil
+	}
+	return slices.Collect(maps.Keys(g.selected.streaks))
+}
+
 // Paths returns the path arguments with which "doozer undo" would cover the files of this goal.
 func (g *Goal) Paths() []string {
 	switch {

@@ -110,6 +110,8 @@ type Command struct {
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
+	Written Written // describes the writes, after the command has succeeded
+
 	paths []string // the path arguments, for messages
 }
 
@@ -284,6 +286,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 		if err := incomplete(&p, nil); err != nil {
 			return 0, nothingWritten(err)
 		}
+		cmd.Written = newWritten(goals)
 		cmd.report("the files are as they were: nothing was written")
 		return 0, nil
 	}
@@ -299,6 +302,7 @@ func (cmd *Command) reachGoals(ctx context.Context, goals []*undo.Goal) (int64, 
 	if cmd.dryRun {
 		cmd.reportLeftOut(&p)
 		cmd.reportAuthors(ctx, "takes back", goals, p.Changes)
+		cmd.reportFollowers(ctx, p.Changes)
 		cmd.ReportFailure(cmp.Or(refusal, incomplete(&p, nil)))
 		cmd.reportChangeLines(goals)
 		return 0, printDiffs(cmd.Out, p.Changes)
@@ -396,6 +400,9 @@ func (cmd *Command) announce(ctx context.Context, p *undo.Plan, r *run) {
 	printOverview(cmd.Errs, p.Changes, "to restore")
 	cmd.reportAuthors(ctx, "takes back", r.goals, p.Changes)
 	cmd.reportLeftOut(p)
+	if cmd.Confirm != nil {
+		cmd.reportFollowers(ctx, p.Changes)
+	}
 	if changesUsers(p) {
 		cmd.warn("users and secrets that were removed since then work again, and newer ones stop working")
 	}

@@ -36,6 +36,7 @@ func (cmd *Command) Move(ctx context.Context, t *undo.Transfer, isDryRun bool) (
 	}
 	cmd.reportSettingsAt(ctx, t.From)
 	if isDryRun {
+		cmd.reportFollowers(ctx, p.Changes)
 		return 0, cmd.previewMove(goals[0], p.Changes)
 	}
 

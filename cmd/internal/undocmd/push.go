@@ -62,6 +62,7 @@ func (cmd *Command) Push(ctx context.Context, push *Push) (int64, error) {
 			"unless a file is in the way. After an interruption, repeat the command", len(r.parts))
 	}
 	if push.DryRun {
+		cmd.reportFollowers(ctx, p.Changes)
 		cmd.reportTotals(g, p.Changes)
 		return 0, nil
 	}

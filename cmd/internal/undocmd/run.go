@@ -39,12 +39,13 @@ func (cmd *Command) newRun(m undo.Mark, goals []*undo.Goal, changes []undo.Chang
 // write commits the run's transactions, and prints the command that undoes them. After an error it
 // reports how many files were written.
 func (cmd *Command) write(ctx context.Context, r *run) (err error) {
-	if r.files == 0 {
+	if cmd.Written = newWritten(r.goals); r.files == 0 {
 		return nil
 	}
 	if r.mark, r.begun, err = cmd.beginRun(ctx, r.mark, r.goals); err != nil {
 		return cmd.explainStop(err, r)
 	}
+	cmd.Written.Narrow(r.mark, r.parts...)
 
 	if len(r.parts) == 1 {
 		err = r.applyAll(ctx, r.parts, func() {})
@@ -123,7 +124,8 @@ func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written 
 		}
 	}
 	if written > 0 {
-		cmd.report("to take this back: doozer undo -change %d %s", written, cmd.Words(paths))
+		cmd.Written.Undo = fmt.Sprintf("-change %d %s", written, cmd.Words(paths))
+		cmd.report("to take this back: doozer undo %s", cmd.Written.Undo)
 	}
 }
 

@@ -102,7 +102,7 @@ func sumUp(list []*proto.Watcher, each bool) []Row {
 	}
 	rows, index := []Row{}, map[key]int{}
 	for _, w := range list {
-		program, pid, host := splitProgram(w.Program)
+		program, pid, host := SplitProgram(w.Program)
 		k := key{program, w.User, w.Glob, w.Port, w.Message, w.State}
 		i, isKnown := index[k]
 		if !isKnown || each {
@@ -154,8 +154,8 @@ func compareRows(a, b Row) int {
 	)
 }
 
-// splitProgram splits a name such as "shop[311]@web7". A name of another form is all program.
-func splitProgram(name string) (program string, pid int, host string) {
+// SplitProgram splits a name such as "shop[311]@web7". A name of another form is all program.
+func SplitProgram(name string) (program string, pid int, host string) {
 	end := strings.LastIndex(name, "]@")
 	start := strings.LastIndexByte(name[:max(end, 0)], '[')
 	if start < 0 {

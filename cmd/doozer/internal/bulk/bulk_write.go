@@ -275,13 +275,16 @@ func (p *bulkWrite) writeFiles(ctx context.Context) error {
 	if err := disks.AwaitSaved(calls); err != nil { // with -durable, fail early if there are no journals
 		return nothingWritten(err)
 	}
-	if fitsOneTxn(p.pendingFiles()) {
+	p.beginChange(cmd, w)
+	planned := p.pendingFiles()
+	if fitsOneTxn(planned) {
 		p.writeAtOnce(calls, w)
 	} else {
 		p.Report("this is not one transaction: clients see the files arrive one by one")
 		p.writeEach(ctx, w)
 	}
 	p.reportUndo(ctx, cmd, w)
+	noteChange(p.Invocation, cmd, revOfWrites(planned))
 
 	notDurable := disks.AwaitSaved(calls)
 	if errors.Is(notDurable, subcmd.ErrMayBeLost) {

@@ -19,8 +19,9 @@ import (
 var CpVerb = subcmd.Verb{
 	Name: "cp", Args: "<from> <to>", Min: 2, Max: 2,
 	AtRev: true, CleansUpOnSignal: true, Formats: "json", Durable: true, TakesLocks: true,
-	Force: "overwrite existing files",
-	Brief: "copy a file or directory",
+	AwaitsFleet: true,
+	Force:       "overwrite existing files",
+	Brief:       "copy a file or directory",
 	Help: `Copies a file or directory to <to>. Add -at or -r to copy a past state.
 
     $ doozer cp -at "yesterday 14:00" /config /config-yesterday

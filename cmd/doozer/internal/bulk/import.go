@@ -24,7 +24,7 @@ import (
 // ImportVerb is "doozer import".
 var ImportVerb = subcmd.Verb{
 	Name: "import", Args: "<dir|file.jsonl|-> <path>", Min: 2, Max: 2,
-	CleansUpOnSignal: true, Formats: "json", Durable: true, TakesLocks: true,
+	CleansUpOnSignal: true, Formats: "json", Durable: true, TakesLocks: true, AwaitsFleet: true,
 	Force: "overwrite existing files",
 	Brief: "load a local directory, or JSON",
 	Help: `Writes the files of a source below <path>. The source is one of:

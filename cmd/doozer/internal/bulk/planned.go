@@ -31,13 +31,15 @@ func writePlanned(ctx context.Context, inv *subcmd.Invocation, write func(*undoc
 	if err != nil {
 		return nothingWritten(err)
 	}
-	rev, err := write(newCommand(inv))
+	cmd := newCommand(inv)
+	rev, err := write(cmd)
 	if err == nil || errors.Is(err, client.ErrRevMismatch) { // some files may be written despite a mismatch
 		err = cmp.Or(disks.AwaitSaved(ctx), err)
 	}
 	if err != nil {
 		return err
 	}
+	noteChange(inv, cmd, rev)
 	return inv.PrintField("rev", rev)
 }
 

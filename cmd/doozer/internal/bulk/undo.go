@@ -24,6 +24,7 @@ var UndoVerb = subcmd.Verb{
 	TakesLocks:       true,
 	CleansUpOnSignal: true,
 	AsksAllNodes:     true,
+	AwaitsFleet:      true,
 	Rev:              "return the files to this `revision`",
 	Force:            "do not ask",
 	Brief:            "undo changes to files",
@@ -182,6 +183,9 @@ func undoPaths(
 	mayBePartial := errors.Is(err, client.ErrRevMismatch) || errors.Is(err, client.ErrPermission)
 	if options.Writes() && (err == nil || mayBePartial) {
 		err = cmp.Or(disks.AwaitSaved(ctx), err)
+	}
+	if options.Writes() {
+		noteChange(inv, cmd, rev)
 	}
 	if err != nil || rev == 0 {
 		return err

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/child"
@@ -25,9 +26,9 @@ import (
 // EditVerb is "doozer edit".
 var EditVerb = subcmd.Verb{
 	Name: "edit", Args: "<path>", Min: 1, Max: 1, Formats: "json", Durable: true, CleansUpOnSignal: true,
-	TakesLocks: true,
-	Force:      "write an empty or broken text without asking",
-	Brief:      "change a file in your editor",
+	TakesLocks: true, AwaitsFleet: true,
+	Force: "write an empty or broken text without asking",
+	Brief: "change a file in your editor",
 	Help: `Opens the file in EDITOR, or else in VISUAL or vi. Writes the text by
 compare-and-set, and prints the new revision. A missing file is created.
 
@@ -98,12 +99,24 @@ func (e *editing) editFile(ctx context.Context, inv *subcmd.Invocation, args []s
 		}
 	default:
 		inv.Report("%s is unchanged: nothing was written", path)
+		err = prepareUnchangedWait(inv, path)
 	}
 	if err != nil && isChanged {
 		return fmt.Errorf("%w; your text is kept in %s", err, draft)
 	}
 	os.Remove(draft)
 	return err
+}
+
+// prepareUnchangedWait connects again if -wait is to wait for a file that the editor has not changed.
+func prepareUnchangedWait(inv *subcmd.Invocation, path string) error {
+	if !inv.AwaitsFleet {
+		return nil
+	}
+	ctx, cancel := inv.WithTimeLimit()
+	defer cancel()
+	noteUnchanged(inv, path)
+	return subcmd.InTime(ctx, inv.Connect(ctx, false))
 }
 
 // createDraft writes a value to a temporary file that only its owner can read. The file has the
@@ -187,7 +200,7 @@ func (e *editing) writeEdited(inv *subcmd.Invocation, path string, rev int64, te
 	ctx, cancel := inv.WithTimeLimit()
 	defer cancel()
 	err := inv.Connect(ctx, false)
-	txn := new(client.Txn)
+	txn, begun := new(client.Txn), time.Now()
 	if e.isPersistent {
 		txn.SetPersistent(path, rev, text)
 	} else {
@@ -204,5 +217,6 @@ func (e *editing) writeEdited(inv *subcmd.Invocation, path string, rev int64, te
 	case err != nil:
 		return subcmd.InTime(ctx, subcmd.NameVerb("edit "+path, err))
 	}
+	noteWrite(inv, path, text, rev, begun)
 	return inv.PrintRev(path, rev)
 }

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -80,6 +81,7 @@ func (w *valueWrite) put(ctx context.Context, inv *subcmd.Invocation, args []str
 	if strings.HasPrefix(args[0], ctl.Quotas+"/") && w.ttl == 0 && !w.isPersistent {
 		// A script sets its quotas at each run. If the read fails, the write reports the cause.
 		if limit, rev, err := inv.Client.Get(ctx, args[0]); err == nil && rev > 0 && string(limit) == args[1] {
+			noteUnchanged(inv, args[0])
 			return inv.PrintRev(args[0], rev)
 		}
 	}
@@ -151,6 +153,7 @@ func (w *valueWrite) checkValue(
 
 // write writes a file without any check of the value, and prints the new revision.
 func (w *valueWrite) write(ctx context.Context, inv *subcmd.Invocation, path string, rev int64, value []byte) (err error) {
+	begun := time.Now()
 	switch {
 	case w.ttl > 0:
 		rev, err = inv.Writer().SetFor(ctx, path, rev, value, w.ttl)
@@ -162,5 +165,21 @@ func (w *valueWrite) write(ctx context.Context, inv *subcmd.Invocation, path str
 	if err != nil {
 		return err
 	}
+	noteWrite(inv, path, value, rev, begun)
 	return inv.PrintRev(path, rev)
+}
+
+// noteWrite describes, for -wait, a write that was sent at the time begun, and has got the revision rev.
+func noteWrite(inv *subcmd.Invocation, path string, value []byte, rev int64, begun time.Time) {
+	c := &inv.Change
+	c.Paths, c.Rev, c.Begun, c.Undo = []string{path}, rev, begun, fmt.Sprintf("-change %d %s", rev, path)
+	c.IsRepeat = func(ctx context.Context) bool {
+		old, oldRev, err := inv.Client.Get(ctx, path, client.Past(rev-1))
+		return err == nil && oldRev > 0 && bytes.Equal(old, value)
+	}
+}
+
+// noteUnchanged makes -wait wait for the present state of a file.
+func noteUnchanged(inv *subcmd.Invocation, path string) {
+	inv.Change.Paths, inv.Change.Begun = []string{path}, time.Now()
 }

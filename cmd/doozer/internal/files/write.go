@@ -11,6 +11,7 @@ import (
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/doozer/internal/validate"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/cmd/internal/undocmd"
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/undo"
 	"github.com/ha/doozer/store"
@@ -21,8 +22,9 @@ const replaceHelp = "let an empty or broken text replace the value"
 // PutVerb is "doozer put".
 var PutVerb = subcmd.Verb{
 	Name: "put", Args: "<path> <value>", Min: 2, Max: 2, Formats: "json", Durable: true, TakesLocks: true,
-	Force: replaceHelp,
-	Brief: "write a value to a file",
+	AwaitsFleet: true,
+	Force:       replaceHelp,
+	Brief:       "write a value to a file",
 	Help: `Writes the value, whatever revision the file has, and prints the new revision.
 The value - means standard input. For compare-and-set, use "doozer set".
 
@@ -55,17 +57,18 @@ The value - means standard input. For compare-and-set, use "doozer set".
 
 // SetVerb is "doozer set".
 var SetVerb = subcmd.Verb{
-	Name:       "set",
-	Args:       "<path> <rev>",
-	Min:        2,
-	Max:        2,
-	Compares:   true,
-	Formats:    "json",
-	Durable:    true,
-	TakesLocks: true,
-	Force:      replaceHelp,
-	Brief:      "compare-and-set, from standard input",
-	Hint:       "doozer put <path> <value> writes a file without a revision",
+	Name:        "set",
+	Args:        "<path> <rev>",
+	Min:         2,
+	Max:         2,
+	Compares:    true,
+	Formats:     "json",
+	Durable:     true,
+	TakesLocks:  true,
+	AwaitsFleet: true,
+	Force:       replaceHelp,
+	Brief:       "compare-and-set, from standard input",
+	Hint:        "doozer put <path> <value> writes a file without a revision",
 	Help: `Writes standard input to the file unless it was written or deleted after <rev>,
 and prints the new revision. With 0 the file must not exist; -1 always writes.
 Directories, TTLs and the checks of the value work as in "doozer put".
@@ -226,6 +229,7 @@ The root and /ctl cannot be deleted.
     doozer: to take this back: doozer undo -change 31 /config/old
     31
 
+- Before the question, doozer says how many programs follow the files.
 - doozer warns first if the deletion is final: it is larger than the history,
   and the node has no journal.
 - A directory with a lock that a program holds is refused, unless you add -now.
@@ -272,6 +276,9 @@ func deleteDirectory(ctx context.Context, inv *subcmd.Invocation, args []string)
 		inv.Report("deleting %s below %s", subcmd.FilesText(all.Count), dir)
 	default:
 		isFinal = warnIfFinal(ctx, inv, dir, all.Count)
+		if text := undocmd.DescribeFollowers(ctx, inv.Client, []string{dir}); text != "" {
+			inv.Report("%s", text)
+		}
 		question := fmt.Sprintf("Delete %s below %s?", subcmd.FilesText(all.Count), dir)
 		if err := inv.Confirm(ctx, question, "nothing was deleted"); err != nil {
 			return err

@@ -20,15 +20,18 @@ import (
 
 // Exit statuses besides those of package cli and the protocol's error codes (1 to 22, and 127).
 const (
-	ExitData       = 65  // invalid input
-	ExitRefused    = 73  // a membership change was refused, as when it would cost the quorum
-	ExitLost       = 75  // the session was lost, or the lock, leadership or registration
-	ExitLocked     = 76  // another process has the lock, or is the leader
-	ExitNotDurable = 77  // the write was applied, but is not known to be on disk
-	ExitLate       = 124 // the time limit passed
-	ExitNoRun      = 126 // a command cannot be run
-	exitNoCommand  = 127 // there is no such command
-	ExitOther      = 127 // any other error
+	ExitData        = 65  // invalid input
+	ExitRefused     = 73  // a membership change was refused, as when it would cost the quorum
+	ExitLost        = 75  // the session was lost, or the lock, leadership or registration
+	ExitLocked      = 76  // another process has the lock, or is the leader
+	ExitNotDurable  = 77  // the write was applied, but is not known to be on disk
+	ExitRejected    = 78  // -wait: a mirror rejects the files
+	ExitBehind      = 79  // -wait: the time is up
+	ExitUnconfirmed = 80  // -wait: nobody follows the files, or not all followers can confirm them
+	ExitLate        = 124 // the time limit passed
+	ExitNoRun       = 126 // a command cannot be run
+	exitNoCommand   = 127 // there is no such command
+	ExitOther       = 127 // any other error
 )
 
 // UsageError says what is wrong with the command line.

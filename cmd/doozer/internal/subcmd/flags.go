@@ -45,6 +45,9 @@ func (v *Verb) addFlags(fs *flag.FlagSet, inv *Invocation) {
 	if v.Durable && !v.Trial {
 		AddReasonFlag(fs, inv)
 	}
+	if v.AwaitsFleet {
+		fs.BoolVar(&inv.AwaitsFleet, "wait", false, `wait until the programs that follow the files run them: see "doozer help watchers"`)
+	}
 	if v.TakesLocks {
 		fs.BoolVar(&inv.Now, "now", false, nowHelp)
 	}

@@ -42,27 +42,31 @@ type Invocation struct {
 	// OnListing, if set, is called when the cluster begins or ceases to list this process's service instance.
 	OnListing func(isListed bool)
 
-	Line    []string // the arguments as they were typed
-	Verb    Verb     // the subcommand being run
-	Addr    string
-	Addrs   int           // the number of -a flags on the command line
-	TLS     client.Files  // -tlsca and so on
-	Limit   time.Duration // -t; 0: none
-	Rev     *int64        // the revision of -r or -at, or the one that a write compares with; nil: not given
-	At      time.Time     // -at; zero: not given
-	atText  string        // the value of -at as the user typed it
-	Local   bool          // -local
-	Durable bool          // -durable
-	Force   bool          // -f
-	Now     bool          // -now
-	Format  string        // -o
-	reason  cli.Reason    // -m
-	color   string        // -color
-	Command []string      // the child command and its arguments, for verbs such as lock
+	Line        []string // the arguments as they were typed
+	Verb        Verb     // the subcommand being run
+	Addr        string
+	Addrs       int           // the number of -a flags on the command line
+	TLS         client.Files  // -tlsca and so on
+	Limit       time.Duration // -t; 0: none
+	Rev         *int64        // the revision of -r or -at, or the one that a write compares with; nil: not given
+	At          time.Time     // -at; zero: not given
+	atText      string        // the value of -at as the user typed it
+	Local       bool          // -local
+	Durable     bool          // -durable
+	Force       bool          // -f
+	Now         bool          // -now
+	AwaitsFleet bool          // -wait
+	Format      string        // -o
+	reason      cli.Reason    // -m
+	color       string        // -color
+	Command     []string      // the child command and its arguments, for verbs such as lock
 
 	File secrets.ClientFile // -client-file, or the default
 
-	isLockWaitReported bool // see ReportLockWait
+	Change Change // what the verb has written, for -wait
+
+	clusterFlags       string // see typedClusterFlags
+	isLockWaitReported bool   // see ReportLockWait
 }
 
 // NewInvocation returns an invocation with the default settings, which is not connected.
@@ -85,6 +89,9 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 	v := inv.Verb
 	if inv.Addrs > 1 {
 		return UsageError("-a was given twice: <address>,<address> names several nodes")
+	}
+	if inv.AwaitsFleet {
+		inv.clusterFlags = inv.typedClusterFlags()
 	}
 	if !v.ChoosesCluster {
 		if err := inv.ChooseCluster(); err != nil {
@@ -122,15 +129,24 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 		inv.Life = inv.withHolder(inv.Life)
 		defer inv.reportAnyLockWait()
 	}
-	if v.CleansUpOnSignal || v.Runs {
+	if v.CleansUpOnSignal || v.Runs || inv.AwaitsFleet {
 		life, stop := inv.Runner.HandleSignals(inv.Life, v.Runs)
 		defer stop()
 		inv.Life = life
 	}
 
+	defer inv.HangUp()
+	if err := inv.connectAndRun(words); err != nil || !inv.AwaitsFleet || inv.Change.Paths == nil {
+		return err
+	}
+	return inv.awaitChange()
+}
+
+// connectAndRun calls the verb's function, within the time of -t.
+func (inv *Invocation) connectAndRun(words []string) (err error) {
+	v := inv.Verb
 	ctx, cancel := inv.WithTimeLimit()
 	defer cancel()
-	defer inv.HangUp()
 	defer func() { err = InTime(ctx, NameVerb(v.Name, err)) }()
 
 	if v.SavesTree {

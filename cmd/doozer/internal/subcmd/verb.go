@@ -17,14 +17,15 @@ type Verb struct {
 	Hint     string // follows the usage line after a wrong number of arguments
 
 	// These fields enable flags that several verbs share: see addFlags.
-	AtRev      bool   // the verb takes -r and, unless Waits is set, -at
-	Rev        string // replaces the usual help text of -r
-	AtNode     bool   // the verb takes -local
-	Durable    bool   // the verb writes, and takes -durable and -m
-	Trial      bool   // with Durable: the verb makes only test writes, and takes no -m
-	TakesLocks bool   // the verb can delete or replace the file of a lock or a session, and takes -now
-	Force      string // the help text of -f; empty if the verb has no -f
-	Formats    string // the formats of -o besides text, as in "json, raw"
+	AtRev       bool   // the verb takes -r and, unless Waits is set, -at
+	Rev         string // replaces the usual help text of -r
+	AtNode      bool   // the verb takes -local
+	Durable     bool   // the verb writes, and takes -durable and -m
+	Trial       bool   // with Durable: the verb makes only test writes, and takes no -m
+	TakesLocks  bool   // the verb can delete or replace the file of a lock or a session, and takes -now
+	AwaitsFleet bool   // the verb takes -wait, and describes its writes in Invocation.Change
+	Force       string // the help text of -f; empty if the verb has no -f
+	Formats     string // the formats of -o besides text, as in "json, raw"
 
 	// GroupFlags, if not nil, adds shared flags that the fields above do not enable, such as -grace.
 	GroupFlags func(fs *flag.FlagSet, inv *Invocation)

@@ -18,13 +18,14 @@ const (
 type Client struct {
 	*shared
 
-	durable bool       // writes return only when they are on disk: see Durable
-	saved   *SavedCopy // where mirrors keep a copy of their files, or nil: see WithCopy
-	oneFile bool       // a path without wildcards is only one file: see OneFile
+	durable  bool       // writes return only when they are on disk: see Durable
+	saved    *SavedCopy // where mirrors keep a copy of their files, or nil: see WithCopy
+	oneFile  bool       // a path without wildcards is only one file: see OneFile
+	mirrorID string     // the id of new mirrors, or empty for a random one: see InPlaceOf
 }
 
-// shared is the state that a client has in common with the results of its methods Durable, OneFile and
-// WithCopy.
+// shared is the state that a client has in common with the results of its methods Durable, OneFile,
+// InPlaceOf and WithCopy.
 type shared struct {
 	conns   *conn.Manager
 	cfg     *Config // A pointer keeps the secrets out of the output of %s for a Client.
@@ -65,8 +66,8 @@ func (cfg Config) start(
 	s.copies.addrs = cfg.addrsOfCopy(u)
 	s.conns, err = connect(ctx, conn.Config{
 		Addrs: u.Addrs, AddrsAreFromFile: cfg.ClientFile != nil && uri == cfg.ClientFile.First.Addr(), NameService: ns,
-		Program: cfg.programLabel(),
-		Secret:  cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
+		Program: cfg.programLabel(), Unlisted: cfg.Unlisted,
+		Secret: cfg.Secret, OldSecret: cfg.OldSecret, TLS: cfg.TLS, ClientFile: cfg.ClientFile,
 		SecretFile: cfg.SecretFile,
 		Keepalive:  cfg.Keepalive, MaxBackoff: cfg.MaxBackoff, GiveUp: cfg.GiveUp,
 		Pinned: cfg.Pinned, Patient: cfg.Patient, OneCluster: cfg.OneCluster, Journal: cfg.Journal,

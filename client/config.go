@@ -112,6 +112,10 @@ type Config struct {
 	// process id and the machine. Default: the name of the program's file.
 	Program string
 
+	// Unlisted keeps the client's watches and mirrors out of "doozer watchers", so that -wait ignores them. It is
+	// for a program that only saves or relays changes, such as a backup.
+	Unlisted bool
+
 	// ManualConfirm is for a program that needs a further step to run new files, such as the reload of a server.
 	// The client's mirrors then confirm a state only after [View.Confirm], and report the errors of [View.Reject].
 	// The program must call one of them for each view that it takes. [Client.Discover], [Client.Services] and

@@ -63,9 +63,21 @@ func (v *View) stage() conn.Stage {
 	return conn.Stage{Read: v.readCount, Rev: v.rev}
 }
 
+// InPlaceOf returns a client whose next mirror replaces an old one, which may be nil. "doozer watchers" counts both
+// as one mirror, so -wait does not miss the old one after its Close. Use it to follow further files.
+//
+// The new client shares the connection of c. Close of either closes both.
+func (c *Client) InPlaceOf(old *Mirror) *Client {
+	replacing := *c
+	if old != nil {
+		replacing.mirrorID = old.reporter.ID()
+	}
+	return &replacing
+}
+
 // enableReports makes the mirror answer to the nodes. isManual is as Config.ManualConfirm.
 func (m *Mirror) enableReports(isManual bool) {
-	m.isManual, m.reporter = isManual, conn.NewReporter(rand.Text(), m.reportedState)
+	m.isManual, m.reporter = isManual, conn.NewReporter(cmp.Or(m.client.mirrorID, rand.Text()), m.reportedState)
 }
 
 // reportVerdict reports the result of a check, unless the end of the mirror may have interrupted that check.

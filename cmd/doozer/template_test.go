@@ -22,8 +22,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// templateRun is "doozer template" of the number in /c/v, at one node in virtual time. That time stands still while
-// a hook runs.
+// templateRun is "doozer template" of the number in /c/v, and after a 9 also of /c/w. It has one node, and runs in
+// virtual time, which stands still during a hook.
 type templateRun struct {
 	t      *testing.T
 	writer *client.Client
@@ -35,7 +35,7 @@ func eachTemplate(t *testing.T, first string, flags []string, test func(*testing
 	for name, saving := range map[string][]string{"plain": nil, "saved": {"-saved", "copy", "-glob", "/c/**"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			assert.Equal(t, nil, os.WriteFile("tmpl", []byte(`{{int (getv "/c/v")}}`+"\n"), 0o600))
+			assert.Equal(t, nil, os.WriteFile("tmpl", []byte(`{{int (getv "/c/v")}}{{if eq (getv "/c/v") "9"}}{{getv "/c/w"}}{{end}}`+"\n"), 0o600))
 			inVirtualTime(t, func(t *testing.T) {
 				addr := memcluster.StartNode(t, peer.Config{Addr: virtualAddr}).Addr
 				writer, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), addr)
@@ -142,5 +142,17 @@ func TestTemplateSpreadsItsReloads(t *testing.T) {
 		r.expect(r.set("/c/v", "1"), proto.Watcher_BEHIND, "")
 		r.expect(r.set("/c/v", "0"), proto.Watcher_CURRENT, "")
 		assert.Equal(t, "0", r.reloads())
+	})
+}
+
+// The template follows only /c/v at first. Neither the mirror that it replaces nor the clients' own watches count.
+func TestTemplateConfirmsAChangeThatNeedsFurtherFiles(t *testing.T) {
+	eachTemplate(t, "0", nil, func(t *testing.T, r *templateRun) {
+		r.set("/c/w", "1")
+		change := watchers.Change{Paths: []string{"/"}, Begun: time.Now(), Rev: r.set("/c/v", "9")}
+		fleet, err := watchers.Await(t.Context(), r.writer.Watchers, change, nil)
+		assert.Equal(t, nil, err)
+		assert.T(t, fleet.Outcome == watchers.Confirmed && len(fleet.Watchers) == 1, fleet)
+		assert.Equal(t, "0 91", r.reloads())
 	})
 }

@@ -105,7 +105,7 @@ func (cm *Manager) Ask(ctx context.Context, cl *Call) Reply {
 	if cm.cfg.GiveUp != 0 { // reading the clock on every call would be costly
 		began = time.Now()
 	}
-	cl.setProgram(&cm.cfg.Program)
+	cl.setSender(cm.cfg)
 	cn := cl.queuedOn
 	if cn == nil {
 		cn, cl.hedges = cm.current.Load(), !cm.cfg.Pinned

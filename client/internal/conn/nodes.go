@@ -224,7 +224,7 @@ func (cm *Manager) followNodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w, err := cm.NewStream(ctx, from, &WatchCursor{Glob: addrGlob, From: rev + 1, NoMove: true})
+	w, err := cm.NewStream(ctx, from, &WatchCursor{Glob: addrGlob, From: rev + 1, NoMove: true, Unlisted: true})
 	if err != nil {
 		return err
 	}

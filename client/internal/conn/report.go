@@ -69,6 +69,9 @@ func NewReporter(id string, getState func() MirrorState) *Reporter {
 	return &Reporter{id: id, getState: getState}
 }
 
+// ID returns the mirror's id.
+func (r *Reporter) ID() string { return r.id }
+
 // Update takes the mirror's new state, and reports it if the node needs to know. It does not block. r may be nil.
 func (r *Reporter) Update() {
 	if r == nil {

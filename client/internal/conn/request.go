@@ -77,10 +77,14 @@ func (q *Request) SetOffset(offset int32) {
 	q.Msg.Offset, q.Msg.Limit = &q.Offset, &q.Limit
 }
 
-// setProgram names the sender of a request that waits for changes.
-func (q *Request) setProgram(program *string) {
-	if q.info.Does == verbs.Follows && *program != "" {
-		q.Msg.Program = program
+// setSender says how WATCHERS lists a request that waits for changes.
+func (q *Request) setSender(cfg *Config) {
+	switch {
+	case q.info.Does != verbs.Follows:
+	case cfg.Unlisted:
+		q.Msg.Unlisted = &isTrue
+	case cfg.Program != "":
+		q.Msg.Program = &cfg.Program
 	}
 }
 

@@ -28,6 +28,7 @@ type Config struct {
 	SecretFile                    *secretenv.Source
 	Keepalive, MaxBackoff, GiveUp time.Duration
 	Pinned, Patient, OneCluster   bool
+	Unlisted                      bool
 	Journal                       string
 	Admit                         func(ctx context.Context, read func(path string) (value []byte, rev int64, err error)) error
 	DialContext                   func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -204,7 +204,7 @@ func (s *Stream) sendOn(cn *Conn) error {
 	sub := &subscription{Stream: s, conn: cn, login: cn.login.Load()}
 	s.mu.Lock()
 	s.cursor.FillRequest(&s.req)
-	s.req.setProgram(&s.conns.cfg.Program)
+	s.req.setSender(s.conns.cfg)
 	// Only the first request may move to another node when it is late. Otherwise a read that is slow at
 	// every node would never end.
 	s.req.hedges = s.latest == nil

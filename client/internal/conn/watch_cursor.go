@@ -16,6 +16,7 @@ type WatchCursor struct {
 	Below     bool
 	Instances bool   // ask for Reply.Instance; this implies Below
 	NoMove    bool   // do not try other nodes if this one no longer has the revision
+	Unlisted  bool   // the watch serves only the connection, so WATCHERS leaves it out
 	ForOthers bool   // add Previous and progress events: see Client.WatchPrevious
 	Progress  bool   // add progress events, which have no Path, but not Previous
 	From      int64  // the next revision to request; 0: the first answer tells it
@@ -52,6 +53,9 @@ func (w *WatchCursor) FillRequest(q *Request) {
 	}
 	if w.Instances {
 		q.Msg.Instances = &isTrue
+	}
+	if w.Unlisted {
+		q.Msg.Unlisted = &isTrue
 	}
 	if w.Reporter != nil {
 		q.Msg.Mirror = &w.Reporter.id

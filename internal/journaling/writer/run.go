@@ -23,6 +23,7 @@ func Run(ctx context.Context, cfg Config) error { return runTailer(ctx, &cfg) }
 // runTailer opens the journal, and follows the cluster.
 func runTailer(ctx context.Context, cfg *Config) (err error) {
 	log := cfg.Log
+	cfg.Client.Unlisted = true
 	cfg.storage, cfg.wall = journal.DiskOf(ctx), netenv.WallClock(ctx)
 	if err := awaitDisk(ctx, cfg); err != nil {
 		return err

@@ -140,7 +140,14 @@ func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*prot
 // identity is the same for all watches that have fed one mirror.
 type identity struct{ user, mirror, glob string }
 
-func identityOf(w *proto.Watcher) identity { return identity{w.User, w.Mirror, w.Glob} }
+// identityOf returns the identity of a row's mirror. Over HTTP, ids differ only among the mirrors of one glob. Over
+// TCP, a mirror can change its glob, as a template does that needs further files.
+func identityOf(w *proto.Watcher) identity {
+	if w.Port == "tcp" {
+		return identity{user: w.User, mirror: w.Mirror}
+	}
+	return identity{w.User, w.Mirror, w.Glob}
+}
 
 // newFleet returns the fleet of a list that was made at the time waited after the change.
 func newFleet(list *proto.Watchers, waited time.Duration) *Fleet {

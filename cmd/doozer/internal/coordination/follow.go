@@ -1,6 +1,7 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,6 +30,8 @@ type fileSource struct {
 	outageOnly bool
 
 	onDemand bool // the template selects the files, so a path without wildcards is one file
+	// latest is the mirror of the files that the template has selected so far, or nil. Each new one replaces it.
+	latest *client.Mirror
 }
 
 // roomPause is the time between two attempts to get a watch at nodes that are full or too old.
@@ -162,7 +165,9 @@ func (s *fileSource) mirror(ctx context.Context, glob string) (*client.Mirror, e
 	inv := s.inv
 	switch {
 	case s.saved.File == "" && s.onDemand:
-		return inv.Client.OneFile().Mirror(ctx, glob)
+		m, err := inv.Client.OneFile().InPlaceOf(s.latest).Mirror(ctx, glob)
+		s.latest = cmp.Or(m, s.latest)
+		return m, err
 	case s.saved.File == "":
 		return inv.Client.Mirror(ctx, glob)
 	}

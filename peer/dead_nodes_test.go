@@ -28,7 +28,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		dies := start(t, quick(nodes[1].Started.Addr))
 		for _, r := range []*running{lives, dies} {
 			poll.Until(t, "it is registered", func() bool {
-				return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 6
+				return len(registry.FilesOf(nodes[0].Store.View(), r.ID)) == 7
 			})
 		}
 

@@ -22,17 +22,18 @@ func TestBoot(t *testing.T) {
 		v := o.Store.View()
 		assert.Equal(t,
 			[]entry{
-				{"/ctl/cal/0", first + 8},
-				{"/ctl/format", first + 9},
-				{"/ctl/id", first + 7},
-				{"/ctl/name", first + 6},
+				{"/ctl/cal/0", first + 9},
+				{"/ctl/format", first + 10},
+				{"/ctl/id", first + 8},
+				{"/ctl/name", first + 7},
 				{"/ctl/node/addr", first + 2},
 				{"/ctl/node/format", first + 4},
 				{"/ctl/node/hostname", first + 3},
-				{"/ctl/node/version", first + 5},
+				{"/ctl/node/user-format", first + 5},
+				{"/ctl/node/version", first + 6},
 			}, entries(t, v))
 
-		assert.Equal(t, first+9+512, v.Applied())
+		assert.Equal(t, first+10+512, v.Applied())
 		assert.Equal(t, store.Format, v.Format())
 		assert.Equal(t, v.Applied()+1, o.FirstCommit)
 		id, _ := v.Get(ctl.ID)

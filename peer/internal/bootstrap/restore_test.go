@@ -77,21 +77,22 @@ func TestBootRestore(t *testing.T) {
 		assert.Equal(t, []entry{
 			{"/a/x", rev},
 			{"/b", rev},
-			{"/ctl/cal/0", rev + 7},
+			{"/ctl/cal/0", rev + 8},
 			{"/ctl/deleted/a/-", rev},
-			{"/ctl/format", rev + 10},
+			{"/ctl/format", rev + 11},
 			{"/ctl/gone/s", rev},
 			{"/ctl/gone/t", rev},
-			{"/ctl/id", rev + 6},
+			{"/ctl/id", rev + 7},
 			{"/ctl/lease", rev},
 			{"/ctl/link/a/x", rev},
-			{"/ctl/name", rev + 5},
+			{"/ctl/name", rev + 6},
 			{"/ctl/node/addr", rev + 1},
 			{"/ctl/node/format", rev + 3},
 			{"/ctl/node/hostname", rev + 2},
-			{"/ctl/node/version", rev + 4},
-			{"/ctl/origin", rev + 8},
-			{"/ctl/recovery/inherited", rev + 9},
+			{"/ctl/node/user-format", rev + 4},
+			{"/ctl/node/version", rev + 5},
+			{"/ctl/origin", rev + 9},
+			{"/ctl/recovery/inherited", rev + 10},
 			{"/ctlx/y", rev},
 		}, entries(t, v))
 		value, _ := v.Get("/a/x")
@@ -101,7 +102,7 @@ func TestBootRestore(t *testing.T) {
 		was, _ := v.Get(ctl.Origin)
 		assert.Equal(t, fmt.Sprintf("%s %d", from, rev-1), string(was))
 
-		assert.Equal(t, rev+10+512, v.Applied())
+		assert.Equal(t, rev+11+512, v.Applied())
 		assert.T(t, v.Applied() <= store.MaxRev)
 		assert.Equal(t, v.Applied(), o.Consensus.Applied)
 		assert.Equal(t, rev+1, o.Consensus.Configs[0].From)
@@ -140,7 +141,7 @@ func TestBootRestoreNoOrigin(t *testing.T) {
 		assert.Equal(t, nil, err)
 		_, rev := o.Store.View().Get(ctl.Origin)
 		assert.Equal(t, store.Missing, rev)
-		assert.Equal(t, int64(108+512), o.Store.View().Applied())
+		assert.Equal(t, int64(109+512), o.Store.View().Applied())
 	}
 }
 

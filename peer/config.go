@@ -89,6 +89,10 @@ type Config struct {
 	// EtcdLoad, if not nil, returns the load that the clients of the node's doozer-etcd cause.
 	EtcdLoad func() load.Report
 
+	// EtcdWatches, if not nil, returns the watches at the node's doozer-etcd that a change at or below one of the
+	// paths would reach. With an error, the list is incomplete.
+	EtcdWatches func(ctx context.Context, paths []string) ([]*proto.Watcher, error)
+
 	// OldFiles, if not nil, reads the journal in Recover. It serves reads at revisions that the node's
 	// history no longer has.
 	OldFiles past.Journal

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/ha/doozer/internal/api"
+	"github.com/ha/doozer/internal/api/load"
 	"github.com/ha/doozer/internal/meta/watchers"
+	"github.com/ha/doozer/internal/text/etcdkey"
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
@@ -54,15 +56,41 @@ func (n *node) Watchers(request context.Context, q *proto.WatchersQuery) *proto.
 
 // ownWatchers returns the watches at all ports of this node.
 func (n *node) ownWatchers(ctx context.Context, q *proto.WatchersQuery) *proto.Watchers {
+	var etcdRows []*proto.Watcher
+	var etcdErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { etcdRows, etcdErr = n.etcdWatchers(ctx, q.Paths) })
 	rows, err := n.limits.Followers.Look(ctx, n.st, q)
-	list := &proto.Watchers{Rev: q.Rev, Watchers: rows}
-	if err != nil {
-		list.Silent = append(list.Silent, &proto.SilentNode{Addr: n.me.Addr, Error: err.Error()})
+	asking.Wait()
+
+	list := &proto.Watchers{Rev: q.Rev, Watchers: append(rows, etcdRows...)}
+	for _, err := range []error{err, etcdErr} {
+		if err != nil {
+			list.Silent = append(list.Silent, &proto.SilentNode{Addr: n.me.Addr, Error: err.Error()})
+		}
 	}
 	for _, w := range list.Watchers {
 		w.Node = n.me.Addr
 	}
 	return list
+}
+
+// etcdWatchers returns the watches of the clients of the node's doozer-etcd. It asks that program only about paths
+// with etcd's keys, so that its failure leaves the lists of all other paths complete.
+func (n *node) etcdWatchers(ctx context.Context, paths []string) ([]*proto.Watcher, error) {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
+		return path != "/" && !strings.HasPrefix(path+"/", etcdkey.Dir+"/")
+	})
+	if n.cfg.EtcdWatches == nil || len(paths) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshake.Timeout/2) // The node that has asked this one waits for longer.
+	defer cancel()
+	rows, err := n.cfg.EtcdWatches(ctx, paths)
+	for _, w := range rows {
+		w.Port = load.Etcd
+	}
+	return rows, err
 }
 
 // callWatchers sends a query or reports to the node at addr, and returns its answer.

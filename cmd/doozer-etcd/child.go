@@ -29,6 +29,7 @@ import (
 	"github.com/ha/doozer/internal/sys/wait"
 	"github.com/ha/doozer/internal/text/hostport"
 	"github.com/ha/doozer/internal/text/redact"
+	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/proto/secure"
 )
 
@@ -70,7 +71,8 @@ func runChild(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) in
 // serveParent reads the node's settings from stdin, and serves etcd's API until stdin is closed or ctx
 // ends.
 func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) error {
-	settings, err := etcdchild.ReadSettings(stdin)
+	input := etcdchild.NewInput(stdin)
+	settings, err := input.ReadSettings()
 	if err != nil {
 		return err
 	}
@@ -89,16 +91,16 @@ func serveParent(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer)
 	defer reporting.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
+	reports := &reporter{changed: make(chan struct{}, 1), stdout: stdout}
 	go func() {
-		_, _ = io.Copy(io.Discard, stdin) // a read error stops the program, as EOF does
+		input.AnswerQuestions(reports.listWatches, reports.send) // a read error stops the program, as EOF does
 		end()
 	}()
 	if keys := opt.parent.keys; keys != nil {
 		go keys.Watch(ctx, slog.New(slog.DiscardHandler)) // no log: the node logs certificate reloads itself
 	}
 
-	reports := &reporter{changed: make(chan struct{}, 1)}
-	reporting.Go(func() { reports.run(ctx, stdout) })
+	reporting.Go(func() { reports.run(ctx) })
 	log := logqueue.NewLog(opt.logQueue, settings.LogFormat, settings.LogLevel, "program", etcdchild.ProgramName)
 	return serveAndTell(ctx, opt, log, reports.noteServer)
 }
@@ -174,6 +176,7 @@ func (p *parent) clientConfig(log *slog.Logger) client.Config {
 	}
 	return client.Config{
 		Secret: p.Secret, OldSecret: p.OldSecret, TLS: p.TLS, DialContext: dial, Patient: true, Log: log,
+		Unlisted: true, // The node lists the watches of etcd's clients instead: see reporter.listWatches.
 	}
 }
 
@@ -238,6 +241,9 @@ func fitMemory(usual int) int {
 type reporter struct {
 	server  atomic.Pointer[server] // nil until the server has started
 	changed chan struct{}
+
+	sending sync.Mutex // held during a write to stdout
+	stdout  io.Writer
 }
 
 // noteServer records that s has begun to serve, and triggers a report.
@@ -247,7 +253,7 @@ func (r *reporter) noteServer(s *server) {
 }
 
 // run sends reports until ctx ends.
-func (r *reporter) run(ctx context.Context, stdout io.Writer) {
+func (r *reporter) run(ctx context.Context) {
 	for ; ctx.Err() == nil; wait.ForChange(ctx, r.changed, etcdchild.ReportEvery) {
 		report := etcdchild.Report{Version: version.Short()}
 		if s := r.server.Load(); s != nil {
@@ -257,6 +263,27 @@ func (r *reporter) run(ctx context.Context, stdout io.Writer) {
 			}
 			report.Metrics, report.Load = s.metrics.encodeOwn(), s.loadReport()
 		}
-		_ = report.Send(stdout) // if the node has exited, stdin closes and ends the program
+		r.send(report)
 	}
+}
+
+func (r *reporter) send(report etcdchild.Report) {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+	_ = report.Send(r.stdout) // if the node has exited, stdin closes and ends the program
+}
+
+// listWatches returns up to limit watches of clients that a change at or below one of the paths would reach.
+func (r *reporter) listWatches(paths []string, limit int) (list []*proto.Watcher) {
+	s := r.server.Load()
+	if s == nil {
+		return nil
+	}
+	for _, w := range s.memory.ListWatches(s.keys.Dir, paths, limit) {
+		from := w.Client.(*sender)
+		list = append(list, &proto.Watcher{
+			Addr: from.conn.host.String(), User: from.user, Glob: s.keys.Dir.Glob(w.Keys), OneFile: w.Keys.IsSingle(),
+		})
+	}
+	return list
 }

@@ -176,7 +176,8 @@ func newEtcdPart(opt *options, cfg *peer.Config, heap int64) *etcdPart {
 	}
 	e := &etcdPart{opt: opt, program: etcdProgram(heap), log: cfg.Log}
 	e.life, e.end = context.WithCancel(context.Background())
-	cfg.Etcd, cfg.EtcdLoad = e.child.Status, e.child.Load
+	e.program.Questions = etcdchild.NewQuestions()
+	cfg.Etcd, cfg.EtcdLoad, cfg.EtcdWatches = e.child.Status, e.child.Load, e.program.Questions.Watches
 
 	opt.warnOfOpenEtcd(e.log)
 	// Report a missing program now: the node may wait for a long time before it starts doozer-etcd.

@@ -4,7 +4,8 @@
 // The node writes [Settings] to the child's standard input, as a line of JSON. So no secret is on a
 // command line or in an environment. The input stays open, and its end tells the child to end. So
 // a node that is killed leaves no child behind. The child writes a [Report] to its standard output
-// each second, as a line of JSON, and logs to the node's standard error.
+// each second, as a line of JSON, and logs to the node's standard error. Each further line of the input
+// is a [Question], which the child answers at once.
 //
 // The child is an ordinary client of the cluster, and can use other nodes than its parent.
 //
@@ -16,7 +17,6 @@ package etcdchild
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"time"
@@ -60,16 +60,6 @@ type Settings struct {
 var ErrOpenUserCA = errors.New(
 	"-etcdca needs DOOZER_RWSECRET, and no -open-writes: otherwise every client has all permissions")
 
-// ReadSettings reads the settings from the child's standard input.
-func ReadSettings(stdin io.Reader) (s Settings, err error) {
-	d := json.NewDecoder(stdin)
-	d.DisallowUnknownFields()
-	if err := d.Decode(&s); err != nil {
-		return s, fmt.Errorf("the settings from doozerd cannot be read (%w): %s", err, sameRelease)
-	}
-	return s, nil
-}
-
 const sameRelease = "install the " + ProgramName + " of the same release as doozerd"
 
 // ReportEvery is the time between two reports.
@@ -85,6 +75,8 @@ type Report struct {
 	Failure string   // why the child exits; set only in its last report
 
 	Load load.Report `json:",omitzero"` // the load that the child's clients cause
+
+	Answer *Answer `json:",omitzero"` // if it is set, the report has nothing else
 }
 
 // Send writes the report to the child's standard output.

@@ -21,6 +21,8 @@ type Program struct {
 	Env      []string               // the child's environment
 	Children *proc.Children         // starts and reaps the child
 	LogFile  *os.File               // the child's standard error
+
+	Questions *Questions // the questions for the child; nil if there are none
 }
 
 const (
@@ -44,7 +46,7 @@ func (p Program) Check(ctx context.Context, s Settings) error {
 	return err
 }
 
-// Run runs the child once, and calls hear with each of its reports that has no Failure. The end of ctx
+// Run runs the child once, and calls hear with each of its reports about its state. The end of ctx
 // asks the child to end. The error says why the child could not start, or has failed.
 func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 	path, err := p.Find()
@@ -69,15 +71,22 @@ func (p Program) Run(ctx context.Context, s Settings, hear func(Report)) error {
 	}
 
 	failure := make(chan string)
-	go func() { failure <- readReports(reports, hear) }()
-	go func() { _ = json.NewEncoder(stdin).Encode(s) }() // an error means that the child has exited, which Wait reports
+	go func() { failure <- p.readReports(reports, hear) }()
+	running, exited := context.WithCancel(ctx)
+	defer exited()
+	go func() {
+		if lines := json.NewEncoder(stdin); lines.Encode(s) == nil { // otherwise the child has exited, which Wait reports
+			p.Questions.passOn(running, lines)
+		}
+	}()
 	err = p.Children.Wait(cmd)
 	stdout.Close()
 	return explainEnd(err, <-failure)
 }
 
-// readReports calls hear for each report without a Failure, and returns the Failure of the last report.
-func readReports(r io.Reader, hear func(Report)) (failure string) {
+// readReports calls hear for each report without a Failure or an Answer, and returns the Failure of the
+// last report.
+func (p Program) readReports(r io.Reader, hear func(Report)) (failure string) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxReport)
 	for lines.Scan() {
@@ -85,7 +94,9 @@ func readReports(r io.Reader, hear func(Report)) (failure string) {
 		if json.Unmarshal(lines.Bytes(), &report) != nil {
 			continue
 		}
-		if failure = report.Failure; failure == "" {
+		if report.Answer != nil && p.Questions != nil {
+			p.Questions.noteAnswer(report.Answer)
+		} else if failure = report.Failure; failure == "" {
 			hear(report)
 		}
 	}

@@ -28,6 +28,6 @@ func TestCheck(t *testing.T) {
 
 // A setting of a later release may be a restriction.
 func TestUnknownSettingIsRefused(t *testing.T) {
-	_, err := ReadSettings(strings.NewReader(`{"Listen":":1","OnlyReads":true}`))
+	_, err := NewInput(strings.NewReader(`{"Listen":":1","OnlyReads":true}`)).ReadSettings()
 	assert.T(t, strings.Contains(fmt.Sprint(err), sameRelease), err)
 }

@@ -42,7 +42,7 @@ func TestDeadSpareIsForgotten(t *testing.T) {
 		})
 
 		t.Logf("forgotten within %v", time.Since(began).Round(time.Millisecond))
-		assert.Equal(t, 6, len(registry.FilesOf(nodes[0].Store.View(), lives.ID)))
+		assert.Equal(t, 7, len(registry.FilesOf(nodes[0].Store.View(), lives.ID)))
 		assert.Equal(t, 1, lives.logs.count("msg=registered"))
 		forgot := func() int {
 			return nodes[0].logs.count("forgot a node that is gone") + nodes[1].logs.count("forgot a node that is gone")

@@ -32,6 +32,9 @@ const (
 	pollPause = 100 * time.Millisecond
 	// returnTime is how long a mirror that has lost its node gets to appear at another one.
 	returnTime = 3 * time.Second
+	// gapTime is how long Await waits for a mirror that has left before the change. The mirror may be between two
+	// watches, but its program may also have ended.
+	gapTime = time.Second
 )
 
 // Fleet is the followers of some paths, with their states at one revision.
@@ -83,23 +86,28 @@ type Change struct {
 // Await lists the followers of a change until the outcome is no longer Pending. It passes each pending state to
 // progress, which may be nil. With an error, it also returns the last state, or nil if there was none.
 //
-// Await remembers each mirror that it has seen. So it names a mirror that has vanished together with its node.
+// Await remembers each follower that it has seen. So it names a follower that has vanished, also together with its
+// node.
 func Await(ctx context.Context, look Look, change Change, progress func(*Fleet)) (*Fleet, error) {
 	var last *Fleet
 	var lastAt time.Time
+	var seen []*proto.Watcher // the followers that are known to have existed after the change
 	for {
 		asked := time.Now()
+		since := asked.Sub(change.Begun)
 		list, err := look(ctx, &proto.WatchersQuery{
 			Paths: change.Paths, Rev: change.Rev, AskMs: pollTime.Milliseconds(),
-			GoneMs: asked.Sub(change.Begun).Milliseconds() + 1,
+			GoneMs: max(since, gapTime).Milliseconds() + 1,
 		})
 		if err != nil {
 			return last, err
 		}
 		now := time.Now()
-		if last != nil {
-			list.Watchers = withVanished(list.Watchers, last.Watchers, now.Sub(lastAt))
+		mayHaveLeftBefore := func(w *proto.Watcher) bool {
+			return since < gapTime && w.State == proto.Watcher_GONE && w.SinceMs >= since.Milliseconds()
 		}
+		seen = withVanished(slices.DeleteFunc(slices.Clone(list.Watchers), mayHaveLeftBefore), seen, now.Sub(lastAt))
+		list.Watchers = withVanished(list.Watchers, seen, 0)
 		change.Rev, last, lastAt = list.Rev, newFleet(list, now.Sub(change.Begun)), now
 		if last.Outcome != Pending {
 			return last, nil
@@ -115,14 +123,18 @@ func Await(ctx context.Context, look Look, change Change, progress func(*Fleet))
 	}
 }
 
-// withVanished adds to a list the mirrors that only an earlier list has, which is elapsed older.
+// withVanished adds to a list the followers that only an earlier list has, which is elapsed older.
 func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*proto.Watcher {
 	listed := make(map[identity]bool, len(list))
 	for _, w := range list {
 		listed[identityOf(w)] = true
 	}
 	for _, w := range earlier {
-		if w.Mirror == "" || listed[identityOf(w)] {
+		if listed[identityOf(w)] {
+			continue
+		}
+		if w.Mirror == "" {
+			list = append(list, w)
 			continue
 		}
 		gone := &proto.Watcher{
@@ -137,16 +149,19 @@ func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*prot
 	return list
 }
 
-// identity is the same for all watches that have fed one mirror.
-type identity struct{ user, mirror, glob string }
+// identity is the same for all watches that have fed one mirror, and for one program's plain watches of a glob.
+type identity struct{ user, mirror, glob, program, addr string }
 
-// identityOf returns the identity of a row's mirror. Over HTTP, ids differ only among the mirrors of one glob. Over
+// identityOf returns the identity of a row. Over HTTP, ids differ only among the mirrors of one glob. Over
 // TCP, a mirror can change its glob, as a template does that needs further files.
 func identityOf(w *proto.Watcher) identity {
-	if w.Port == "tcp" {
+	switch {
+	case w.Mirror == "":
+		return identity{user: w.User, glob: w.Glob, program: w.Program, addr: w.Addr}
+	case w.Port == "tcp":
 		return identity{user: w.User, mirror: w.Mirror}
 	}
-	return identity{w.User, w.Mirror, w.Glob}
+	return identity{user: w.User, mirror: w.Mirror, glob: w.Glob}
 }
 
 // newFleet returns the fleet of a list that was made at the time waited after the change.

@@ -48,6 +48,9 @@ func TestAwaitClaimsOnlyWhatMirrorsHaveConfirmed(t *testing.T) {
 		"rejected":    {[]*proto.Watchers{listOf(behind, rejects)}, Rejected, Counts{Behind: 1, Rejected: 1}},
 		"plain watch": {[]*proto.Watchers{listOf(current, new(proto.Watcher))}, Unconfirmed, Counts{Current: 1, Plain: 1}},
 		"vanishes":    {[]*proto.Watchers{listOf(current, behind), listOf(current)}, Unconfirmed, Counts{Current: 1, Gone: 1}},
+		"plain watch ends": {
+			[]*proto.Watchers{listOf(behind, new(proto.Watcher)), listOf(caughtUp)}, Unconfirmed, Counts{Current: 1, Plain: 1},
+		},
 		"moves": {
 			[]*proto.Watchers{listOf(current, behind), listOf(current), listOf(current, caughtUp)}, Confirmed, Counts{Current: 2},
 		},
@@ -61,6 +64,36 @@ func TestAwaitClaimsOnlyWhatMirrorsHaveConfirmed(t *testing.T) {
 			defer stop()
 			f, err := Await(ctx, replay(c.lists...), Change{Paths: []string{"/config"}, Rev: 7, Begun: time.Now()}, nil)
 			assert.Equal(t, []any{c.outcome, c.counts, c.outcome == Pending}, []any{f.Outcome, f.Counts(), err != nil}, name)
+		})
+	}
+}
+
+// A mirror has no watch for a moment when it changes its node, or reads its files again.
+func TestAwaitWaitsForAMirrorBetweenTwoWatches(t *testing.T) {
+	const never = time.Hour
+	for _, c := range []struct {
+		leaves, returns time.Duration // relative to the change
+		want            Outcome
+		takes           time.Duration
+	}{
+		{-50 * time.Millisecond, 200 * time.Millisecond, Rejected, 200 * time.Millisecond},
+		{-250 * time.Millisecond, never, Confirmed, 800 * time.Millisecond},
+		{-2 * time.Second, never, Confirmed, 0},
+		{0, never, Unconfirmed, returnTime},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			look := func(_ context.Context, q *proto.WatchersQuery) (*proto.Watchers, error) {
+				list, gone := listOf(mirrorIn("a", proto.Watcher_CURRENT)), mirrorIn("b", proto.Watcher_GONE)
+				if gone.SinceMs = (time.Since(begun) - c.leaves).Milliseconds(); time.Since(begun) >= c.returns {
+					list.Watchers = append(list.Watchers, mirrorIn("b", proto.Watcher_REJECTED))
+				} else if gone.SinceMs < q.GoneMs {
+					list.Watchers = append(list.Watchers, gone)
+				}
+				return list, nil
+			}
+			f, err := Await(t.Context(), look, Change{Paths: []string{"/config"}, Rev: 7, Begun: begun}, nil)
+			assert.Equal(t, []any{nil, c.want, c.takes}, []any{err, f.Outcome, time.Since(begun)}, c)
 		})
 	}
 }

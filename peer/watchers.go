@@ -163,6 +163,15 @@ func (n *node) answerWatchers(conn *proto.Conn, req *proto.Request) {
 		n.limits.Followers.Deliver(call.Reports)
 	}
 	if err == nil && call.Query != nil {
+		// The caller sends nothing further, and closes the connection when its client has left. That client's turn is
+		// then free, so the work here has to end too.
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		defer conn.Close()
+		reading.Go(func() {
+			_, _ = handshake.ReadFrame(conn)
+			cancel()
+		})
 		err = api.SendWatchers(n.ownWatchers(ctx, call.Query), func(part []byte) error {
 			if err := conn.Queue(&proto.Response{Value: part}); err != nil {
 				return err

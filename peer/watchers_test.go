@@ -1,10 +1,13 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -42,6 +45,30 @@ func TestWatchersOfAllNodes(t *testing.T) {
 		list, err = admin.Watchers(ctx, q)
 		assert.Equal(t, nil, err)
 		assert.Equal(t, nodes[1].Addr, list.Silent[0].Addr)
+	})
+}
+
+// stuckWatch is a followers.Source whose stream never asks.
+type stuckWatch struct{ wakes atomic.Int64 }
+
+func (*stuckWatch) Quiet() bool { return false }
+func (w *stuckWatch) Wake()     { w.wakes.Add(1) }
+
+// Otherwise a client could start any number of lists at the other nodes, by cancelling each one.
+func TestCancelledListEndsAtTheOtherNodes(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := guardedCluster(t, 2)
+		entry, watch := new(followers.Entry), new(stuckWatch)
+		nodes[1].node.limits.Followers.Add(entry, followers.Follower{Glob: store.MustCompileGlob("/app"), Mirror: "m"}, new(api.Holder))
+		entry.Attach(watch, 1)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		nodes[0].node.Watchers(ctx, &proto.WatchersQuery{Paths: []string{"/app"}, Rev: 1, AskMs: 5000})
+		time.Sleep(time.Second)
+		wakes := watch.wakes.Load()
+		time.Sleep(time.Second)
+		assert.T(t, wakes > 0 && wakes == watch.wakes.Load(), wakes, watch.wakes.Load())
 	})
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync/atomic"
@@ -162,7 +163,7 @@ func (w *watchStream) begin(ctx context.Context) error {
 		}
 	}
 	if r := &w.request; r.Until == 0 && !r.OneChange {
-		w.follower.Attach(w.changes, w.request.From)
+		w.follower.Attach(w.changes, cmp.Or(r.From, w.cfg.Store.View().Applied()+1))
 		w.enrolForHandOver()
 		if w.coversAll = r.Glob.String() == "/**"; w.coversAll {
 			w.watchesAll.Add(1)

@@ -14,10 +14,11 @@ import (
 
 // serveWatchers answers with the watches of some paths at all nodes.
 func (c *conn) serveWatchers(i int32) error {
-	q, who := new(proto.WatchersQuery), c.who
-	if q.UnmarshalVT(c.call.Value) != nil {
-		return otherError("the value of WATCHERS is not a WatchersQuery")
+	q, err := api.DecodeWatchersQuery(c.call.Value)
+	if err != nil {
+		return err
 	}
+	who := c.who
 	return c.startStream(i, func(ctx context.Context) error {
 		if err := c.takeTurn(ctx, i, c.srv.limits.WatchersBytes()); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ha/doozer/internal/api/followers"
 	"github.com/ha/doozer/internal/rights"
+	"github.com/ha/doozer/internal/sys/fields"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/store"
 )
@@ -23,11 +24,35 @@ const (
 	watcherRowBytes  = 2 << 10
 )
 
+// DecodeWatchersQuery decodes the value of WATCHERS. It counts the paths first, because a frame can have millions of
+// empty ones, which need far more memory than their encoding.
+func DecodeWatchersQuery(value []byte) (*proto.WatchersQuery, error) {
+	const pathsField = 1
+	paths, r := 0, fields.Read(value)
+	for r.Next() {
+		if r.Number == pathsField {
+			paths++
+		}
+	}
+	if paths > proto.MaxWatchersPaths {
+		return nil, wrongPathCount(paths)
+	}
+	q := new(proto.WatchersQuery)
+	if r.Err() != nil || q.UnmarshalVT(value) != nil {
+		return nil, badQuery("the value of WATCHERS is not a WatchersQuery")
+	}
+	return q, nil
+}
+
+func wrongPathCount(n int) error {
+	return badQuery("a query for watchers needs 1 to %d paths, and this one has %d", proto.MaxWatchersPaths, n)
+}
+
 // CheckWatchersQuery returns an error if a user may not send a query, or if the query is invalid. It drops the paths
 // below which the user may write nothing.
 func CheckWatchersQuery(v store.View, u *rights.User, q *proto.WatchersQuery) error {
 	if n := len(q.Paths); n == 0 || n > proto.MaxWatchersPaths {
-		return badQuery("a query for watchers needs 1 to %d paths, and this one has %d", proto.MaxWatchersPaths, n)
+		return wrongPathCount(n)
 	}
 	if min(q.Rev, q.AskMs, q.GoneMs) < 0 {
 		return badQuery("a query for watchers has no negative numbers")

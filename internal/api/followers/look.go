@@ -15,8 +15,14 @@ import (
 // still matching a change against its glob, and nothing else wakes it if the change does not match.
 const wakeAgain = 20 * time.Millisecond
 
-// ErrForgotten says that a list lacks some mirrors that have left.
-var ErrForgotten = errors.New("so many mirrors have left the node that it no longer knows all of them")
+// matchTime limits the time in which a look compares paths with globs. A client chooses both, and their numbers.
+const matchTime = 5 * time.Second
+
+// The errors of a list that lacks some rows.
+var (
+	ErrForgotten = errors.New("so many mirrors have left the node that it no longer knows all of them")
+	ErrTooSlow   = errors.New("it takes too long to compare so many paths with the node's watches")
+)
 
 // look is one call of Registry.Look.
 type look struct {
@@ -32,19 +38,22 @@ func (l *look) noteAnswer() {
 }
 
 // Look returns the node's rows for a query, whose revision must be positive. It waits until no mirror is behind, for
-// at most q.AskMs, or until ctx ends. The rows are valid also with the only error, ErrForgotten.
+// at most q.AskMs, or until ctx ends. With an error, the rows are valid, but some are missing.
 func (r *Registry) Look(ctx context.Context, st *store.Store, q *proto.WatchersQuery) ([]*proto.Watcher, error) {
 	leftAfter := time.Now().Add(-milliseconds(q.GoneMs))
 	l := &look{rev: q.Rev, answered: make(chan struct{})}
-	ctx, cancel := context.WithTimeout(ctx, milliseconds(q.AskMs))
+	asking, stopAsking := context.WithTimeout(ctx, milliseconds(q.AskMs))
+	defer stopAsking()
+	ctx, cancel := context.WithTimeoutCause(ctx, milliseconds(q.AskMs)+matchTime, ErrTooSlow)
 	defer cancel()
-	_ = st.Await(ctx, q.Rev) // If the node lags for longer, its mirrors are behind.
+	_ = st.Await(asking, q.Rev) // If the node lags for longer, its mirrors are behind.
 
 	targets := NewTargets(st.View(), q.Paths)
-	isOther := func(e *Entry) bool { return !targets.AreFollowedBy(e.follower.Glob, e.follower.OneFile) }
+	follows := func(f *Follower) bool { return ctx.Err() == nil && targets.AreFollowedBy(f.Glob, f.OneFile) }
+	isOther := func(e *Entry) bool { return !follows(&e.follower) }
 	entries, _, _ := r.snapshot(time.Now())
 	if entries = slices.DeleteFunc(entries, isOther); q.AskMs > 0 && len(entries) > 0 {
-		l.askMirrors(ctx, entries)
+		l.askMirrors(asking, entries)
 		for _, e := range entries {
 			if e.mirror != nil {
 				e.mirror.leave(l)
@@ -67,14 +76,14 @@ func (r *Registry) Look(ctx context.Context, st *store.Store, q *proto.WatchersQ
 		rows = append(rows, row)
 	}
 	for _, d := range left {
-		if targets.AreFollowedBy(d.follower.Glob, d.follower.OneFile) {
+		if follows(&d.follower) {
 			rows = append(rows, d.row(now))
 		}
 	}
 	if !isComplete {
 		return rows, ErrForgotten
 	}
-	return rows, nil
+	return rows, context.Cause(ctx)
 }
 
 // askMirrors makes the streams ask their mirrors, and waits until no mirror is behind, or ctx ends.

@@ -212,6 +212,31 @@ func TestMirrorThatHasLeftIsListedAsGone(t *testing.T) {
 	})
 }
 
+// After a restore, the revision of a program's saved copy can be higher than the cluster's.
+func TestRevisionOfASavedCopyConfirmsNothing(t *testing.T) {
+	for want, report := range map[proto.Watcher_State]*proto.MirrorReport{
+		proto.Watcher_BEHIND:   {Number: 1, Rev: 900},
+		proto.Watcher_REJECTED: {Number: 1, Checked: 1, Rev: 900, Rejection: "no"},
+		proto.Watcher_CURRENT:  {Number: 1, Checked: 901, Rev: 900, Rejection: "a later revision is bad"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, e := newWorld(t), new(Entry)
+			w.Add(e, Follower{Glob: store.MustCompileGlob("/a"), Mirror: "m"}, &purse{most: 100})
+			e.Report(report)
+			assert.Equal(t, want, w.look(w.set("/a", ""), 0, "/a")[0].State)
+		})
+	}
+}
+
+func TestLookMatchesNoGlobsAfterItsCallerHasLeft(t *testing.T) {
+	w := newWorld(t)
+	w.Add(new(Entry), Follower{Glob: store.MustCompileGlob("/a")}, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	rows, err := w.Look(ctx, w.st, &proto.WatchersQuery{Paths: []string{"/a"}, Rev: w.set("/a", "")})
+	assert.Equal(t, []any{0, context.Canceled}, []any{len(rows), err})
+}
+
 func TestRejectionIsCountedAndCharged(t *testing.T) {
 	w, account := newWorld(t), &purse{most: proto.MaxRejection}
 	rev := w.set("/a", "")

@@ -188,7 +188,7 @@ func (e *Entry) endMirror() *departure {
 	if m.isEnded {
 		return nil
 	}
-	last := &departure{follower: e.follower, began: m.began, ended: time.Now(), rev: m.rev, rejection: m.rejection}
+	last := &departure{follower: e.follower, began: m.began, rev: m.rev, rejection: m.rejection}
 	e.setRejection("")
 	for _, l := range m.waiting {
 		l.noteAnswer()
@@ -199,8 +199,10 @@ func (e *Entry) endMirror() *departure {
 
 // stateAt says whether the mirror runs a revision. mu is held.
 func (m *mirror) stateAt(rev int64) proto.Watcher_State {
+	// The revision of a saved copy can be from another history, as after a restore, and then proves nothing.
+	hasPassed := m.rev < m.checked || m.rev == m.checked && m.rejection == ""
 	switch {
-	case m.rev >= rev:
+	case m.rev >= rev && hasPassed:
 		return proto.Watcher_CURRENT
 	case m.confirmed < rev:
 		return proto.Watcher_BEHIND

@@ -94,6 +94,7 @@ func (e *Entry) Remove() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if last != nil {
+		last.ended = time.Now() // under mu, so that the queue is in the order of this time
 		r.departed.add(last)
 	}
 	if e.next != nil {

@@ -36,7 +36,7 @@ func Visible(ctx context.Context, v store.View, u *rights.User, paths []string, 
 		if !isKnown {
 			if g, err := store.CompileGlob(w.Glob); err == nil && ctx.Err() == nil {
 				m := matchesOf(v, g, w.OneFile)
-				shows.row = slices.ContainsFunc(paths, func(path string) bool { return m.haveWritable(v, u, path) })
+				shows.row = m.haveWritable(v, u, paths)
 				shows.message = m.areReadable(u)
 			}
 			known[key] = shows
@@ -76,27 +76,34 @@ func (m matches) areReadable(u *rights.User) bool {
 	return u.AmongMatches(rights.Read, m.glob, "/") == rights.Everywhere
 }
 
-// haveWritable reports whether the user may write one of the paths at or below target. If the rules do not decide
-// that, the existing files do.
-func (m matches) haveWritable(v store.View, u *rights.User, target string) bool {
+// haveWritable reports whether the user may write one of the paths at or below a target. If the rules do not decide
+// that, the existing files do, in one walk for all targets.
+func (m matches) haveWritable(v store.View, u *rights.User, targets []string) (found bool) {
 	mayWrite := func(path string) bool {
 		ok, _ := u.May(rights.Write, path)
-		return ok && isAtOrBelow(path, target)
+		return ok
 	}
-	if m.path != "" && mayWrite(m.path) || m.glob.Match(target) && mayWrite(target) {
-		return true
+	var undecided []string
+	for _, target := range targets {
+		if m.path != "" && isAtOrBelow(m.path, target) && mayWrite(m.path) || m.glob.Match(target) && mayWrite(target) {
+			return true
+		}
+		if !m.hasGlob() || isFile(v, target) {
+			continue
+		}
+		switch u.AmongMatches(rights.Write, m.glob, target) {
+		case rights.Everywhere:
+			return true
+		case rights.Somewhere:
+			undecided = append(undecided, target)
+		}
 	}
-	if !m.hasGlob() || isFile(v, target) {
-		return false
+	if undecided != nil {
+		v.Walk(m.glob, func(path string, _ []byte, _ int64) bool {
+			found = mayWrite(path) && slices.ContainsFunc(undecided, func(dir string) bool { return isAtOrBelow(path, dir) })
+			return !found
+		})
 	}
-	if extent := u.AmongMatches(rights.Write, m.glob, target); extent != rights.Somewhere {
-		return extent == rights.Everywhere
-	}
-	found := false
-	v.Walk(m.glob, func(path string, _ []byte, _ int64) bool {
-		found = mayWrite(path)
-		return !found
-	})
 	return found
 }
 

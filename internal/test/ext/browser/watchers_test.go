@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/bmizerany/assert"
 	"github.com/chromedp/chromedp"
 
+	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/internal/rights/access"
 	"github.com/ha/doozer/proto"
 	"github.com/ha/doozer/web"
@@ -180,6 +182,33 @@ func TestBrowserFollowsRollout(t *testing.T) {
 	  { rev: 9, outcome: "confirmed", counts: { current: 2, behind: 0, rejected: 0, gone: 0, plain: 0 } }, 3).said)`,
 		"Revision 9 is not confirmed by all programs. It runs in 2 of 3 mirrors. 1 of 3 mirrors can no longer be found.")
 	b.assertClean(url)
+}
+
+// The page agrees with what a real mirror runs, for a user with rules.
+func TestBrowserUndoesRejectedChange(t *testing.T) {
+	t.Parallel()
+	d := startDailyWork(t)
+	d.put("/app/limit", "100")
+	limit, err := client.NewCheckedMirror(t.Context(), d.db, "/app/**", func(_ context.Context, v *client.View) (int, error) {
+		f, _ := v.Get("/app/limit")
+		return strconv.Atoi(string(f.Value))
+	})
+	assert.Equal(t, nil, err)
+	defer limit.Close()
+
+	b := d.logIn(d.User.Secret, 1280)
+	b.visit("#/app/limit")
+	b.press("Edit")
+	b.typed(field, "100%")
+	b.press("Save")
+	b.untilSays(".rollout", "is rejected by 1 of 1 mirror.")
+	b.untilSays(".rollout pre", `parsing "100%": invalid syntax`)
+	b.eval(`document.querySelector(".watchers summary").click()`)
+	b.untilSays(".watchers li", "rejected")
+	b.endStep("real-rejection")
+	b.press("Undo the change")
+	b.press("Write 1 file")
+	b.untilSays(".rollout", "runs in 1 of 1 mirror.")
 }
 
 // A refused request would be a line in the audit log.

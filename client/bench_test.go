@@ -6,7 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/ha/doozer/internal/meta/watchers"
 	"github.com/ha/doozer/proto"
 )
 
@@ -97,6 +99,43 @@ func BenchmarkMirrorChange(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkMirrorsConfirm compares the time in which a change reaches 1,000 mirrors with the time in which they
+// then confirm it. Each mirror has its own connection to one node.
+func BenchmarkMirrorsConfirm(b *testing.B) {
+	must := func(err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	node := startNode(b, steadyConfig())
+	writer, mirrors := node.pinnedClient(b), make([]*Mirror, 1000)
+	for i := range mirrors {
+		var err error
+		mirrors[i], err = node.pinnedClient(b).Mirror(b.Context(), "/m/**")
+		must(err)
+	}
+
+	var reaching, confirming time.Duration
+	for b.Loop() {
+		begun := time.Now()
+		rev, err := writer.Set(b.Context(), "/m/v", Clobber, nil)
+		must(err)
+		for _, m := range mirrors {
+			_, err = m.Await(b.Context(), rev)
+			must(err)
+		}
+		reached := time.Now()
+		fleet, err := watchers.List(b.Context(), writer.Watchers, []string{"/m"}, rev)
+		reaching, confirming = reaching+reached.Sub(begun), confirming+time.Since(reached)
+		must(err)
+		if fleet.Counts().Current != len(mirrors) {
+			b.Fatal(fleet.Counts())
+		}
+	}
+	b.ReportMetric(reaching.Seconds()*1000/float64(b.N), "ms-to-reach")
+	b.ReportMetric(confirming.Seconds()*1000/float64(b.N), "ms-to-confirm")
 }
 
 // The cost of one change to a discovery of many instances, for a program that picks and for one that lists.

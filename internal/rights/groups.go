@@ -35,7 +35,7 @@ func (u *User) JoinGroups(find func(group string) *User) {
 // do nothing: its Login has the user Nobody.
 func (u *User) MissingGroup() string { return u.missing }
 
-// ruleFor returns the rule that decides about a path, or nil. It avoids iterators, because searches call
+// ruleFor returns the rule that decides about a path, or nil. It avoids allRules, because searches call
 // ruleFor for each file.
 func (u *User) ruleFor(path string) (decides *Rule) {
 	for i := len(u.Rules) - 1; i >= 0; i-- {
@@ -43,8 +43,8 @@ func (u *User) ruleFor(path string) (decides *Rule) {
 			return r
 		}
 	}
-	for i := len(u.joined) - 1; i >= 0; i-- {
-		switch r := u.joined[i].ruleFor(path); {
+	for _, group := range slices.Backward(u.joined) {
+		switch r := group.ruleFor(path); {
 		case r == nil:
 		case !u.AddsUp || r.Right == None:
 			return r

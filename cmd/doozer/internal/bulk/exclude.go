@@ -17,7 +17,8 @@ import (
 )
 
 // excludeFile is the file in which an export to a local directory records its exclusions, as JSON lines.
-const excludeFile = ".doozer-exclude"
+// No file of the tree can have "=" in its name, so the record never collides with an exported file.
+const excludeFile = ".doozer=exclude"
 
 // excluder implements -exclude. A command pairs each path of its source with a path of its target, and
 // excludes both or neither. So a glob that names only the source also protects the target's files from
@@ -40,7 +41,7 @@ type excludeRule struct {
 	*excludeGlob
 	target string // the rule covers the paths at or below this one
 	side   string // the path that corresponds to target on the rule's side
-	inner  string // the directory between side and the target's files, which "import -strip" removes; or ""
+	inner  string // the directory below side that an import takes, if it takes only a part of an export; or ""
 }
 
 func parseExcludeGlob(text string) (*excludeGlob, error) {
@@ -126,7 +127,8 @@ func (e *excluder) bindPaths(source, target string) error {
 	return nil
 }
 
-// addRecorded applies the exclusions of an export that is imported to target.
+// addRecorded applies the exclusions of an export that is imported to target. names.Strip is the part of
+// the export that is imported.
 func (e *excluder) addRecorded(inv *subcmd.Invocation, recorded []foreign.Exclusion, target string, names foreign.Names) error {
 	for _, x := range recorded {
 		glob, side := x.Glob, cmp.Or(x.Exported, target)

@@ -44,11 +44,10 @@ output (-), export writes one JSON object per line.
 - /ctl is exported only if <path> is in /ctl. An export of /, or to a directory,
   omits session files.
 - -exclude leaves files out, as in "doozer cp". The export records each glob, in
-  a line with "exclude" or in the file .doozer-exclude. So an import of it
-  spares those files, even with -delete.
-- Without -f the target must be new or an empty directory. A file named ".",
-  ".." or .doozer-exclude cannot be saved in a directory, and nothing is written
-  then.
+  a line with "exclude" or in the file .doozer=exclude. So an import of it, or
+  of a subdirectory, spares those files, even with -delete.
+- Without -f the target must be new or an empty directory. A file named "." or
+  ".." cannot be saved in a directory, and nothing is written then.
 `,
 	Setup: func(flags *flag.FlagSet) subcmd.Action {
 		var mode cli.FileMode
@@ -198,7 +197,7 @@ func (t *sourceTree) writeLines(w io.Writer) error {
 func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.FileMode) error {
 	names := t.sortedPaths()
 	for _, name := range names {
-		if p := t.relativePath(name); path.Clean(p) != p || strings.Contains(p+"/", "/"+excludeFile+"/") {
+		if p := t.relativePath(name); path.Clean(p) != p {
 			return subcmd.ErrorLike(client.ErrBadPath, "nothing was written: %s: a local file cannot have that name; export to a .jsonl file", name)
 		}
 	}
@@ -232,11 +231,19 @@ func (t *sourceTree) writeFolder(ctx context.Context, folder string, mode cli.Fi
 	return nil
 }
 
-// writeExcludeFile records the exclusions in a local directory, if there are any.
+// writeExcludeFile records the exclusions in a local directory, if there are any. They replace an earlier
+// record, but the export of a single file adds to it.
 func (t *sourceTree) writeExcludeFile(root *os.Root, mode cli.FileMode) error {
 	var text bytes.Buffer
 	if err := t.writeExclusions(&text); err != nil || text.Len() == 0 {
 		return err
+	}
+	if old, err := root.Stat(excludeFile); t.Single && err == nil && old.Mode().IsRegular() {
+		earlier, err := root.ReadFile(excludeFile)
+		if err != nil || bytes.Contains(earlier, text.Bytes()) {
+			return err
+		}
+		text.Write(earlier)
 	}
 	return writeIn(root, excludeFile, mode, text.Bytes())
 }

@@ -53,7 +53,8 @@ var ImportVerb = subcmd.Verb{
 - -exclude leaves files out on both sides, as in "doozer cp". The exclusions
   that an export has recorded also apply.
 - A symbolic link is copied as its target, which must be inside the directory or
-  tracked by the same git repository. So a link cannot publish a local secret.
+  tracked by the same git repository, and must not be excluded. So a link cannot
+  publish a local secret.
 - Names consist of letters, digits and . - _ : @ % + and , without spaces.
   -escape percent-encodes other characters, and %, as in a URL: "a b" becomes
   a%20b. An empty name becomes %. -exclude matches the escaped names.
@@ -115,10 +116,10 @@ type importer struct {
 
 // setStrip parses -strip. Consul writes a directory as "app/", and Doozer as "/app".
 func (im *importer) setStrip(dir string) error {
-	if dir == "" {
+	im.names.Strip = strings.TrimSuffix("/"+strings.TrimPrefix(dir, "/"), "/")
+	if im.names.Strip == "" { // "$APP/" is the root if the variable is unset
 		return errors.New("the value has to be a directory of the source, such as app")
 	}
-	im.names.Strip = strings.TrimSuffix("/"+strings.TrimPrefix(dir, "/"), "/")
 	return nil
 }
 
@@ -238,21 +239,43 @@ func (im *importer) readZooKeeper(ctx context.Context, address string) error {
 // takeContents moves the files of a source to the importer. It releases each original at once, so that a
 // large import is not in memory twice.
 func (im *importer) takeContents(c *foreign.Contents) error {
-	left := c.LeftOut
-	if left.Outside > 0 && len(c.Files)+left.OfSessions == 0 && !im.forceEmpty {
-		return validate.Errorf("the source has %s, but none below %s, the directory of -strip (-force-empty accepts that)",
-			cli.Plural(left.Outside, "key", "keys"), cli.PrintableText(im.names.Strip))
+	if err := im.checkStripped(c); err != nil {
+		return err
 	}
+	left := c.LeftOut
 	im.leftOut = leftOut{session: left.OfSessions, flags: left.Flags, outside: left.Outside, beyondLimit: left.BeyondLimit}
 	im.caveat, im.hasNoEnd, im.hasEmptyPart = c.Caveat, c.HasNoEnd, c.HasEmptyPart
 	im.files = slices.Grow(im.files, len(c.Files))
 	for i, f := range c.Files {
 		if path := im.under + f.Path; !im.exclude.excludes(path) {
-			im.addFile(path, f.From, f.Value, f.Session, f.Lifetime).isDir = f.IsDir
+			isStripped := f.Path == "" && im.names.Strip != "" // as a file, it would replace the whole target
+			im.addFile(path, f.From, f.Value, f.Session, f.Lifetime).isDir = f.IsDir || isStripped
 		}
 		c.Files[i] = nil
 	}
 	return nil
+}
+
+// checkStripped refuses a source that has keys, but none below the directory of -strip, which is then
+// probably misspelled or names a key.
+func (im *importer) checkStripped(c *foreign.Contents) error {
+	if im.names.Strip == "" || im.forceEmpty || c.LeftOut.OfSessions > 0 {
+		return nil
+	}
+	keys := c.LeftOut.Outside
+	for _, f := range c.Files {
+		if f.Path != "" {
+			return nil
+		}
+		if !f.IsDir {
+			keys++
+		}
+	}
+	if keys == 0 {
+		return nil
+	}
+	return validate.Errorf("the source has %s, but none below %s, the directory of -strip (-force-empty accepts that)",
+		cli.Plural(keys, "key", "keys"), cli.PrintableText(im.names.Strip))
 }
 
 // placeDirValues finds the files that are directories, too. Other stores allow that, Doozer does

@@ -3,6 +3,7 @@ package bulk
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -61,6 +62,9 @@ func (im *importer) readFolder(ctx context.Context, folder string) error {
 	im.emptyFolders = make(map[string]string)
 	r := folderReader{importer: im, root: root, visits: make(map[string]int)}
 	r.tracked = sync.OnceValue(func() map[string]bool { return trackedPlaces(ctx, im.Invocation, root) })
+	if err := r.readExcludeFilesAbove(); err != nil {
+		return err
+	}
 	err = r.readEntries(ctx, folder, root, im.under)
 	return cmp.Or(err, r.wrong.Err())
 }
@@ -79,7 +83,7 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 	defer func() { r.open = r.open[:len(r.open)-1] }()
 
 	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == excludeFile }); i >= 0 {
-		if err := r.readExcludeFile(folder, place, dir, entries[i].Type()); err != nil {
+		if err := r.readExcludeFile(folder, "", cmp.Or(dir, "/")); err != nil {
 			return err
 		}
 		entries = slices.Delete(entries, i, i+1)
@@ -114,15 +118,28 @@ func (r *folderReader) readEntries(ctx context.Context, folder, place, dir strin
 	return nil
 }
 
-// readExcludeFile applies the exclusions that an export has recorded in a local directory. mode is the type
-// of excludeFile, and the other arguments are those of readEntries.
-func (r *folderReader) readExcludeFile(folder, place, dir string, mode fs.FileMode) error {
-	name := filepath.Join(folder, excludeFile)
-	_, mode, err := r.resolveEntry(name, filepath.Join(place, excludeFile), mode)
-	if err != nil {
-		return err
+// readExcludeFilesAbove applies the exclusions of each export that contains the source directory.
+func (r *folderReader) readExcludeFilesAbove() error {
+	inner := ""
+	for folder := r.root; folder != filepath.Dir(folder); {
+		folder, inner = filepath.Dir(folder), "/"+filepath.Base(folder)+inner
+		if err := r.readExcludeFile(folder, inner, r.dir); err != nil {
+			return err
+		}
 	}
-	if !mode.IsRegular() {
+	return nil
+}
+
+// readExcludeFile applies the exclusions that an export has recorded in a local directory, if any. The
+// subdirectory inner, which is "" or as in "/a/b", is imported to the directory target of the tree.
+func (r *folderReader) readExcludeFile(folder, inner, target string) error {
+	name := filepath.Join(folder, excludeFile)
+	switch info, err := os.Stat(name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
 		return validate.Error(name + " is not a regular file")
 	}
 	f, err := os.Open(name)
@@ -136,7 +153,14 @@ func (r *folderReader) readExcludeFile(folder, place, dir string, mode fs.FileMo
 	if err != nil || len(contents.Files) > 0 || len(contents.Exclusions) == 0 {
 		return validate.Error(name + ` must have only lines such as {"exclude":"secrets"}, as "doozer export" writes them`)
 	}
-	return r.exclude.addRecorded(r.Invocation, contents.Exclusions, cmp.Or(dir, "/"), r.names)
+	return r.exclude.addRecorded(r.Invocation, contents.Exclusions, target, foreign.Names{Strip: inner, Escape: r.names.Escape})
+}
+
+// isExcludedPlace reports whether a real path lies in the source directory, and is excluded there.
+func (r *folderReader) isExcludedPlace(place string) bool {
+	rel, _ := filepath.Rel(r.root, place) // after an error rel is empty, which IsLocal rejects
+	renamed, _ := r.names.Rename("/" + filepath.ToSlash(rel))
+	return filepath.IsLocal(rel) && r.exclude.excludes(r.under+renamed)
 }
 
 // resolveEntry returns the real path and mode of a directory entry, following a symbolic link. It
@@ -159,6 +183,8 @@ func (r *folderReader) resolveEntry(name, place string, mode fs.FileMode) (strin
 		return "", 0, validate.Errorf("%s leads by a symbolic link to a directory that contains it", name)
 	case slices.ContainsFunc(strings.Split(filepath.ToSlash(rel), "/"), isVersionControl):
 		return "", 0, validate.Errorf("%s is a symbolic link to version control data", name)
+	case r.isExcludedPlace(place):
+		return "", 0, validate.Errorf("%s leads by a symbolic link to %s, which is excluded: exclude both, or neither", name, place)
 	case !filepath.IsLocal(rel) && !r.tracked()[place]:
 		return "", 0, validate.Errorf("%s leads by a symbolic link to %s, which is neither in the source directory nor tracked by git",
 			name, place)

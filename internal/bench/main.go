@@ -14,7 +14,7 @@
 // the CPU time of all. rest.go measures a cluster in which nothing changes, and growth.go one that
 // has grown and aged. script_clients.go and
 // call_cost.go measure the clients for Python and TypeScript, and etcd_calls.go the calls of etcd's API.
-// everyday.go times the jobs of programs and scripts. published.go reads the appendix, from
+// everyday.go times the jobs of programs and scripts, and rollout.go "doozer set -wait". published.go reads the appendix, from
 // which summaries.go and chart.go derive the page and the README's table.
 package main
 
@@ -151,8 +151,8 @@ func (b *bench) parseFlags() (redraw bool) {
 		"how long to count answers at least, for each figure of a round (default 2s; for the ratios of -against 400ms)")
 	flag.IntVar(&b.rounds, "rounds", 0, "how many rounds to take medians of (default: 3 or 1, by table)")
 	flag.IntVar(&b.programs, "programs", 0,
-		fmt.Sprintf("how many programs a fleet has (default %d in Go, %d in Python and TypeScript, %d and %d in %s)",
-			goPrograms, scriptPrograms, smallLockFleet, largeLockFleet, fleetLocksSection))
+		fmt.Sprintf("how many programs a fleet has (default %d in Go, %d in Python and TypeScript, %d and %d in %s, %d in %s)",
+			goPrograms, scriptPrograms, smallLockFleet, largeLockFleet, fleetLocksSection, rolloutMirrors, rolloutSection))
 	flag.BoolVar(&b.alone, "alone", false, "measure the tables values, failover and sick without etcd")
 	b.addFleetFlags(flag.CommandLine)
 	b.lockFleets.addFlags(flag.CommandLine)

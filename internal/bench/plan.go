@@ -88,6 +88,7 @@ func (b *bench) plan() []section {
 			{row: tenfoldTimeRow, most: 10},
 			{row: tenfoldCPURow, most: 10},
 		}},
+		b.rolloutSection(),
 		{clientsTable, nil, false, clientsTitle, b.measureClients, nil},
 		{librariesSection, nil, !b.hasOld(), librariesTitle, b.measureLibraries, librariesGoals()},
 		{recipesSection, nil, !b.hasOld(), secureTitle, b.measureRecipes, nil},

@@ -176,7 +176,7 @@ func tryGuides(s *shell) {
 	s.save("promote.sh", printed.Block(s.t, configuration, "doozer cp"))
 	s.save("guides.sh", printed.Block(s.t, configuration, "-save", "doozer user", "# doozer user")+
 		printed.Block(s.t, configuration, "mkdir config", "export", "# export", "git add", "# git add")+
-		"sh stage.sh\nsh promote.sh $(doozer rev) 9f3c1e7\n"+
+		"sh stage.sh\nsh promote.sh $(doozer rev) 9f3c1e7 || test $? = 80 # nobody follows the files\n"+
 		printed.Block(s.t, election, "-save", "doozer user add", "# doozer user add")+
 		printed.Block(s.t, election, "echo never")+"sh report.sh\n")
 	s.do(step{"sh -e guides.sh", strings.Repeat("…\n…1 file written, 0 deleted…\n", 2) + "…\nsending the report of …"})

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bmizerany/assert"
@@ -48,7 +49,8 @@ func TestConfigurationStory(t *testing.T) {
 	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	const page, askService = "guide-configuration.md", "curl -s 127.0.0.1:8000"
 	s := newAdminShell(t)
-	s.alsoAwaited = []string{askService}
+	const listCanary = "doozer watchers /canary/shop"
+	s.alsoAwaited = []string{askService, listCanary}
 	s.save("stage.sh", printed.Block(t, page, "to promote"))
 	s.save("promote.sh", printed.Block(t, page, "doozer cp"))
 	s.save("app.py", printed.Block(t, page, "def application"))
@@ -62,8 +64,15 @@ func TestConfigurationStory(t *testing.T) {
 	assert.T(t, served > 0, story)
 	s.tell(story[:served])
 	source := filepath.Dir(s.inRepository("client/python/src/doozer"))
-	s.do(step{command: "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='" + source + "' sh serve.sh >serve.log 2>&1 &"})
-	s.tell(story[served:])
+	python := "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='" + source + "' "
+	s.do(step{command: python + "sh serve.sh >serve.log 2>&1 &"})
+	canary := slices.IndexFunc(story, func(st step) bool { return strings.HasPrefix(st.command, "doozer cp -wait") })
+	s.tell(story[served:canary])
+	s.prepare("mkdir canary; cp app.py app.client canary")
+	s.do(step{command: "(cd canary; " + python + "SHOP=/canary/shop DOOZER_CLIENT_FILE=app.client " +
+		"exec python3 -c 'import app, signal; signal.pause()') >canary.log 2>&1 &"})
+	s.do(step{listCanary, "…\n… current …"})
+	s.tell(story[canary:])
 
 	// A hotfix is discarded with the revision in the error.
 	s.prepare(`doozer put /prod/shop/extra x

@@ -42,7 +42,8 @@ func TestConfigurationGuide(t *testing.T) {
 	assert.Equal(t, nil, err, string(out))
 	// The guide's directory is below the top of the checkout, which has a directory of its own.
 	g.run(0, "git init ..; git config user.name Ann; git config user.email ann@example.com")
-	g.run(0, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote)
+	g.run(exitUnconfirmed, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote,
+		"nobody follows")
 	g.addService(g.block("gunicorn --preload"), 2)
 	g.addService(g.find("`(env [^`]*)`", "node service.mjs"), 1)
 	g.addService(g.find("`(env [^`]*)`", "./service"), 1)
@@ -58,7 +59,7 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(65, stageAndPromote, "not valid JSON")
 	g.run(0, "git revert --no-edit HEAD; git checkout -b bad")
 	g.commit(`{"greeting": 7}`)
-	g.run(0, "git checkout -; git merge --no-ff --no-edit bad; "+stageAndPromote)
+	g.run(exitRejected, "git checkout -; git merge --no-ff --no-edit bad; "+stageAndPromote, "greeting has to be a string")
 	g.await("hi", "greeting has to be a string")
 	g.restart("hi")
 	g.run(0, "doozer undo -f /prod/shop")
@@ -90,6 +91,7 @@ func TestConfigurationGuide(t *testing.T) {
 
 	assert.Equal(t, nil, cluster.Start())
 	assert.Equal(t, nil, cluster.AwaitWell(t.Context()))
+	g.await("back soon", noProblem)
 	g.commit(`{"greeting": "welcome back"}`)
 	g.run(0, stageAndPromote)
 	g.await("welcome back", noProblem)
@@ -102,6 +104,9 @@ const (
 	// stageAndPromote runs the guide's first script, and then the line that it prints.
 	stageAndPromote = "line=$(" + asCI + "sh stage.sh); ${line#to promote: }"
 )
+
+// The exit statuses of -wait, and that of a write that has run out of time.
+const exitRejected, exitBehind, exitUnconfirmed, exitLate = 78, 79, 80, 124
 
 // Patterns for the problem that a service reports.
 const noProblem, anyProblem = "^$", "."

@@ -54,7 +54,7 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	for _, line := range []string{
 		"get /app/db-host", "ls /app/db-host", "ls /app", "tree /app/db-host", "walk /app/**", "find /app/", "export /app -",
 		"wait -r " + first + " /app/*", "template -once " + template + " " + template + ".out", "touch /app/db-host",
-		"cp /app /copy", "mv /copy /moved", "deldir -f /moved", "undo -f /moved", "rm /moved/db-host",
+		"cp /app /copy", "mv -dry-run /copy /moved", "mv /copy /moved", "deldir -f /moved", "undo -f /moved", "rm /moved/db-host",
 		"lock /jobs/other true", "members", "status", "log /app",
 	} {
 		works(admin, line)
@@ -77,6 +77,10 @@ func TestProgramsBeforeTheUpgrade(t *testing.T) {
 	} {
 		refuses(admin, line)
 	}
+	refuses(admin, "watchers /app")
+	out, errs, status := doozer(admin, "put -wait /waited 1")
+	assert.T(t, status == 80 && out != "", status, out, errs)
+	assert.T(t, strings.Contains(errs, "the files are written, but") && strings.Contains(errs, "upgrade the nodes first"), errs)
 	refuses(reader, "user rule")
 	refuses(admin, "user rule reader monitor")
 	refuses(reader, "walk /app") // the node would deny an unknown verb to this user

@@ -98,10 +98,7 @@ func (inv *Invocation) lookPatiently(ctx context.Context, query *proto.WatchersQ
 
 // ExplainWatchersError adds the cause to a node's refusal to list watchers.
 func ExplainWatchersError(err error) error {
-	switch {
-	case errors.Is(err, client.ErrOldNodes), errors.Is(err, client.ErrUnknownVerb):
-		return ErrorLike(client.ErrOldNodes, "the node's release is too old to list watchers: upgrade the cluster")
-	case errors.Is(err, client.ErrPermission):
+	if errors.Is(err, client.ErrPermission) {
 		return fmt.Errorf("%w: a user sees only the watchers of files that it may write", client.ErrPermission)
 	}
 	return err

@@ -19,6 +19,7 @@ import (
 const (
 	screenRows   = 20  // the most rows of a summed-up table
 	shownHosts   = 3   // the most hosts that a row names
+	shownName    = 60  // the most characters of a program or a glob in a summed-up table
 	shownMessage = 200 // the most characters of a message in a summed-up table
 
 	// others replaces the rare values of a column in a table that would be too long.
@@ -35,25 +36,41 @@ func FleetTable(f *watchers.Fleet, each bool) string {
 		rows = rowsForScreen(f.Watchers)
 	}
 
-	t := newTable("COUNT", "PROGRAM", "HOSTS", "USER", "GLOB", "PORT", "STATE", "REV", "SINCE", "MESSAGE")
+	lines := []string{"COUNT\tPROGRAM\tHOSTS\tUSER\tGLOB\tPORT\tSTATE\tREV\tSINCE\tMESSAGE"}
 	for _, r := range rows {
-		program, rev, since, message := r.Program, "", "", r.Message
-		if r.PID != 0 {
-			program = fmt.Sprintf("%s[%d]", program, r.PID)
+		if !each {
+			r.Program, r.Glob, r.Message = cutText(r.Program, shownName), cutText(r.Glob, shownName), cutText(r.Message, shownMessage)
 		}
-		if r.Rev > 0 {
-			rev = fmt.Sprint(r.Rev)
-		}
-		if r.State != "" {
-			since = (time.Duration(r.SinceMS/1000) * time.Second).String()
-		}
-		if runes := []rune(message); !each && len(runes) > shownMessage {
-			message = string(runes[:shownMessage]) + "..."
-		}
-		t.addCells(r.Count, program, hostsText(r), r.User, r.Glob, r.Port, r.State, rev, since,
-			cli.PrintableValue(strings.ReplaceAll(message, "\t", " ")))
+		lines = append(lines, rowText(r))
 	}
-	return t.text()
+	return alignRows(lines)
+}
+
+// cutText returns at most the first characters of a text, and marks a cut.
+func cutText(text string, characters int) string {
+	if runes := []rune(text); len(runes) > characters {
+		return string(runes[:characters]) + "..."
+	}
+	return text
+}
+
+// rowText returns the cells of a row, separated by tabs.
+func rowText(r watchers.Row) string {
+	program, rev, since := r.Program, "", ""
+	if r.PID != 0 {
+		program = fmt.Sprintf("%s[%d]", program, r.PID)
+	}
+	if r.Rev > 0 {
+		rev = fmt.Sprint(r.Rev)
+	}
+	if r.State != "" {
+		since = (time.Duration(r.SinceMS/1000) * time.Second).String()
+	}
+	cells := []string{fmt.Sprint(r.Count), program, hostsText(r), r.User, r.Glob, r.Port, r.State, rev, since, r.Message}
+	for i, cell := range cells {
+		cells[i] = cmp.Or(cli.PrintableValue(strings.ReplaceAll(cell, "\t", " ")), "-")
+	}
+	return strings.Join(cells, "\t")
 }
 
 // hostsText returns the first hosts of a row, and the number of the rest, as in "a,b,c,+40".

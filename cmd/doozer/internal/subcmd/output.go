@@ -88,14 +88,7 @@ type Table struct {
 
 // NewTable returns a table with the titles of its columns.
 func (inv *Invocation) NewTable(titles ...string) *Table {
-	t := newTable(titles...)
-	t.Inv = inv
-	return t
-}
-
-// newTable returns a table of which only addCells and text work.
-func newTable(titles ...string) *Table {
-	return &Table{columns: len(titles), Rows: []string{strings.Join(titles, "\t")}}
+	return &Table{inv, len(titles), []string{strings.Join(titles, "\t")}}
 }
 
 // AddRow adds a row, or with -o json prints object at once. Only the last column can have a colour,
@@ -105,10 +98,6 @@ func (t *Table) AddRow(object any, cells ...any) {
 		t.Inv.PrintJSON(object)
 		return
 	}
-	t.addCells(cells...)
-}
-
-func (t *Table) addCells(cells ...any) {
 	texts := make([]string, t.columns) // pad short rows, which would break tabwriter's alignment
 	for i, cell := range cells {
 		texts[i] = cmp.Or(fmt.Sprint(cell), "-")
@@ -122,15 +111,15 @@ func (t *Table) addCells(cells ...any) {
 // Print prints all rows as text. Objects have been printed already.
 func (t *Table) Print() {
 	if t.Inv.Format != InJSON {
-		t.Inv.Printf("%s", t.text())
+		t.Inv.Printf("%s", alignRows(t.Rows))
 	}
 }
 
-// text returns the rows with aligned columns.
-func (t *Table) text() string {
+// alignRows returns a line for each row, whose cells are separated by tabs.
+func alignRows(rows []string) string {
 	var aligned, trimmed strings.Builder
 	w := tabwriter.NewWriter(&aligned, 0, 0, ColumnGap, ' ', 0)
-	fmt.Fprintln(w, strings.Join(t.Rows, "\n"))
+	fmt.Fprintln(w, strings.Join(rows, "\n"))
 	w.Flush()
 	for line := range strings.Lines(aligned.String()) {
 		trimmed.WriteString(strings.TrimRight(line, " \n"))

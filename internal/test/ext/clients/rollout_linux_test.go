@@ -185,7 +185,7 @@ func startShopFleet(t *testing.T) *shopFleet {
 	goShop := buildProgram(t, webtest.Repository, "./doc/examples/reload/service") + "/service"
 	f := &shopFleet{t: t, dir: webtest.BundleTypeScript(t)}
 	f.Cluster = testcluster.ForTest(t, testcluster.Config{Rights: []string{"write /prod/shop/**"}})
-	app := require.Value(f.AddUser(t.Context(), "app", "read /prod/shop/**"))(t)
+	reader := require.Value(f.AddUser(t.Context(), "shop", "read /prod/shop/**"))(t)
 	assert.Equal(t, nil, errors.Join(
 		writePrivate(f.dir+"/service.mjs", webtest.ReadFile(t, examples+"service.mjs")),
 		writePrivate(f.dir+"/app.tmpl", `{{getv "`+shopFile+`"}}`)))
@@ -194,7 +194,7 @@ func startShopFleet(t *testing.T) *shopFleet {
 	require.Contains(t, got.stderr, "nobody follows "+shopFile)
 
 	start := func(name string, args ...string) *shopProgram {
-		p := &shopProgram{Process: require.Value(testcluster.Start(name, f.command(app, args...)))(t), t: t}
+		p := &shopProgram{Process: require.Value(testcluster.Start(name, f.command(reader, args...)))(t), t: t}
 		t.Cleanup(p.Stop)
 		f.programs = append(f.programs, p)
 		return p
@@ -308,7 +308,7 @@ func (f *shopFleet) expectListing(state, greeting string, frozen *shopProgram) (
 		settled := 0
 		for _, row := range list.Rows {
 			i := slices.IndexFunc(f.programs, func(p *shopProgram) bool { return p.pid() == row.PID })
-			assert.T(f.t, i >= 0 && row.User == "app", got)
+			assert.T(f.t, i >= 0 && row.User == "shop", got)
 			switch p := f.programs[i]; {
 			case p == frozen:
 				assert.Equal(f.t, "behind", row.State, got)

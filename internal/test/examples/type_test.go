@@ -22,9 +22,10 @@ const (
 	expiryLease = "15s" // for a page that waits until a lease has passed
 )
 
-// slowRelease matches doozer's note that a release took more than 2 s, as it does in a stall of the
-// machine. The scripts of cmd/doozer allow a minute, and check that there is no such note.
-var slowRelease = regexp.MustCompile(`(?m)^doozer: the session's locks .* expires: .*context deadline exceeded\n`)
+// stallNotes matches the notes that doozer prints in a stall of the machine: that a release took more than 2 s, and
+// the progress of -wait. The tests of cmd/doozer check when there are such notes.
+var stallNotes = regexp.MustCompile(
+	`(?m)^doozer: (the session's locks .* expires: .*context deadline exceeded|waiting: \d+ of \d+ mirror.*)\n`)
 
 // awaits reports whether a command shows the progress of background processes.
 func (s *shell) awaits(command string) bool {
@@ -37,7 +38,7 @@ func (s *shell) do(st step) {
 	s.t.Helper()
 	line := s.revs.typed(s.here(st.command))
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		err := s.revs.match(s.here(st.shows), slowRelease.ReplaceAllString(s.run(line), ""))
+		err := s.revs.match(s.here(st.shows), stallNotes.ReplaceAllString(s.run(line), ""))
 		if err == nil {
 			break
 		}

@@ -199,7 +199,10 @@ func startShopFleet(t *testing.T) *shopFleet {
 		f.programs = append(f.programs, p)
 		return p
 	}
-	addrs := require.Value(testcluster.FreeAddrs("127.0.0.1", "127.0.0.1", "127.0.0.1"))(t)
+	var addrs [3]string
+	for i := range addrs {
+		addrs[i] = require.Value(testcluster.FreeAddr())(t)
+	}
 	port := func(addr string) string { _, port, _ := net.SplitHostPort(addr); return port }
 	start("python", "python3", "-c", pythonShop, port(addrs[0])).settings = askShop(addrs[0])
 	start("typescript", "node", "service.mjs", port(addrs[1])).settings = askShop(addrs[1])

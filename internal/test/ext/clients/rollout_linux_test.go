@@ -102,24 +102,31 @@ func (f *shopFleet) killNode() {
 	assert.T(f.t, len(missing) == 1 && missing[0].Addr == f.Addrs()[victim], missing)
 
 	assert.Equal(f.t, nil, errors.Join(f.Start(victim), f.AwaitWell(f.t.Context())))
-	f.expectConfirmed(f.put("together"), "together")
+	f.expectConfirmed(f.putWhenAllAreListed("together"), "together")
 }
 
-// roll makes changes while the nodes restart. A wait may then fail, but a success has to be true.
+// roll makes changes while the nodes restart. A wait may then fail, or miss a program that is between two nodes.
+// But as many programs as it counts have to run the change.
 func (f *shopFleet) roll() {
 	rolled := make(chan error, 1)
 	go func() { rolled <- f.Restart(f.t.Context()) }()
 	defer func() { <-rolled }()
 	for i := 0; len(rolled) == 0; i++ {
 		greeting := fmt.Sprint("roll", i)
-		if got := f.put(greeting); got.status != exitUnconfirmed {
-			f.expectConfirmed(got, greeting)
+		got := f.put(greeting)
+		if got.status == exitUnconfirmed {
+			f.t.Log("DBG 80")
+			continue
 		}
+		running := slices.DeleteFunc(slices.Clone(f.programs), func(p *shopProgram) bool { return p.greeting() != greeting })
+		counted := regexp.MustCompile(`(?m)^doozer: (\d) of \d mirrors? runs? `).FindStringSubmatch(got.stderr)
+		assert.T(f.t, got.status == 0 && counted != nil && counted[1] <= fmt.Sprint(len(running)), len(running), got)
+		f.t.Log("DBG", counted[1], len(running))
 	}
 	err := <-rolled
 	close(rolled)
 	assert.Equal(f.t, nil, err)
-	f.expectConfirmed(f.put("rolled"), "rolled")
+	f.expectConfirmed(f.putWhenAllAreListed("rolled"), "rolled")
 	assert.Equal(f.t, 0, len(f.expectListing("current", "rolled", nil).Missing))
 }
 
@@ -210,7 +217,7 @@ func startShopFleet(t *testing.T) *shopFleet {
 
 	// The slow reload shows a confirmation that comes too early.
 	const check = ` | grep -q ': "' || { echo greeting has to be a string >&2; exit 1; }`
-	start("template", "doozer", "template", "-check", `cat "$DOOZER_FILE"`+check,
+	start("template", "doozer", "template", "-quiet-period", "0", "-check", `cat "$DOOZER_FILE"`+check,
 		"-reload", "sleep 0.1; cp app.conf next.conf; mv next.conf loaded.conf", "app.tmpl", "app.conf",
 	).settings = func() ([]byte, error) { return os.ReadFile(filepath.Join(f.dir, "loaded.conf")) }
 	p := start("exec", "doozer", "exec", "-check", `echo "$APP_JSON"`+check, "/prod/shop", "sleep", "600")
@@ -279,6 +286,12 @@ func (f *shopFleet) doozer(args ...string) commandResult {
 // put writes a valid greeting with -wait.
 func (f *shopFleet) put(greeting string, flags ...string) commandResult {
 	return f.doozer(append(flags, "put", "-wait", shopFile, fmt.Sprintf(`{"greeting": %q}`, greeting))...)
+}
+
+// putWhenAllAreListed is put after the programs have found their nodes.
+func (f *shopFleet) putWhenAllAreListed(greeting string) commandResult {
+	f.expectListing("current", greetingIn(f.t, []byte(f.doozer("get", "-o", "raw", shopFile).stdout)), nil)
+	return f.put(greeting)
 }
 
 // expectConfirmed checks that a wait has succeeded for all programs, and that they already use a greeting.

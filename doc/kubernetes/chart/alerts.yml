@@ -98,7 +98,7 @@ groups:
 
       # The causes that have no alert of their own below.
       - alert: DoozerAtRisk
-        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"conflict|differs|unconfirmed|contradiction|not-durable|journal-behind|silent|slow|slot|lag|full|refuses"})
+        expr: max by (job, cause) (doozerd_health_info{state="at risk", cause!~"conflict|differs|unconfirmed|contradiction|not-durable|journal-behind|silent|slow|slot|lag|full|refuses|rejected"})
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -427,6 +427,18 @@ groups:
             {{- else -}} recover.md#find-your-case {{- end }}
           summary: "{{ $labels.instance }} cannot confirm reads, or does not know the outcome of writes"
           cure: "usually a member has just died. If it lasts, see DoozerNoQuorum"
+
+  - name: doozer-mirrors
+    rules:
+      - alert: DoozerMirrorsReject
+        expr: sum by (job) (doozerd_mirrors_rejecting) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          steps: doozer help doc/mirrors.md#when-programs-reject-a-change
+          runbook_url: file:///usr/share/doc/doozer/doc/mirrors.md#when-programs-reject-a-change
+          summary: "{{ $value }} of the mirrors reject their files, so their programs ignore changes, and may fail to restart"
+          cure: "run doozer watchers / for the programs and their errors, and correct or undo the change"
 
   - name: doozer-services
     rules:

@@ -115,13 +115,11 @@ func (f *shopFleet) roll() {
 		greeting := fmt.Sprint("roll", i)
 		got := f.put(greeting)
 		if got.status == exitUnconfirmed {
-			f.t.Log("DBG 80")
 			continue
 		}
 		running := slices.DeleteFunc(slices.Clone(f.programs), func(p *shopProgram) bool { return p.greeting() != greeting })
 		counted := regexp.MustCompile(`(?m)^doozer: (\d) of \d mirrors? runs? `).FindStringSubmatch(got.stderr)
 		assert.T(f.t, got.status == 0 && counted != nil && counted[1] <= fmt.Sprint(len(running)), len(running), got)
-		f.t.Log("DBG", counted[1], len(running))
 	}
 	err := <-rolled
 	close(rolled)

@@ -195,6 +195,9 @@ func clientCases() map[string]failoverCase {
 			p.ownTime = 2 * time.Second // it waits that long for the failed node
 			return func() error { return errorOf(p.c.Clients(p.ctx)) }
 		},
+		"Client.Rules": unprepared(func(p *program) error {
+			return errorOf(p.c.Rules(p.ctx))
+		}),
 		"Client.Watchers": func(p *program) func() error {
 			p.ownTime = 2 * time.Second // it waits that long for the failed node
 			return func() error { return errorOf(p.c.Watchers(p.ctx, &proto.WatchersQuery{Paths: []string{p.path}})) }

@@ -67,6 +67,7 @@ type node struct {
 	isAlone      atomic.Bool          // no other member has a link to this node
 	granting     atomic.Bool          // new ephemeral files may be created: see awaitGrants
 	lost         ctl.LostRevs
+	restartedAt  time.Time // when this node has replaced an earlier one at its address; zero if there was none
 	limits       *api.Limits
 	users        rights.Users
 	audit        audit.Log
@@ -127,6 +128,9 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		Store: st, Node: me.ID, Journal: me.Journal, Own: cfg.OwnJournal, Log: cfg.Log, Now: now, Wall: n.wall,
 	}
 	n.census.Store = st
+	if hasPredecessor(st.View(), me) {
+		n.restartedAt = time.Now()
+	}
 	n.durable.Awaited = n.requestSavedReports
 	n.life.init(ctx)
 	me.Offer, me.Tree = n.offerTree, st.View

@@ -18,6 +18,7 @@ import (
 	"github.com/ha/doozer/peer/internal/handshake"
 	"github.com/ha/doozer/peer/internal/registry"
 	"github.com/ha/doozer/proto"
+	"github.com/ha/doozer/store"
 )
 
 // This file lists the watches of the whole cluster, and forwards mirrors' reports to the nodes of their streams. As
@@ -64,7 +65,7 @@ func (n *node) ownWatchers(ctx context.Context, q *proto.WatchersQuery) *proto.W
 	asking.Wait()
 
 	list := &proto.Watchers{Rev: q.Rev, Watchers: append(rows, etcdRows...)}
-	for _, err := range []error{err, etcdErr} {
+	for _, err := range []error{err, etcdErr, n.checkKnowsDepartures(q)} {
 		if err != nil {
 			list.Silent = append(list.Silent, &proto.SilentNode{Addr: n.me.Addr, Error: err.Error()})
 		}
@@ -91,6 +92,27 @@ func (n *node) etcdWatchers(ctx context.Context, paths []string) ([]*proto.Watch
 		w.Port = load.Etcd
 	}
 	return rows, err
+}
+
+var errJustRestarted = errors.New("the node has just restarted, and its former clients may still be looking for a node")
+
+// checkKnowsDepartures returns an error if a query asks for the mirrors that have left, and those of this node's
+// predecessor may still be between two nodes. No node lists these, so a wait would end without them.
+func (n *node) checkKnowsDepartures(q *proto.WatchersQuery) error {
+	if q.GoneMs > 0 && time.Since(n.restartedAt) < watchers.RestartTime {
+		return errJustRestarted
+	}
+	return nil
+}
+
+// hasPredecessor reports whether another node is registered with the address of me.
+func hasPredecessor(v store.View, me *handshake.Identity) bool {
+	for id := range registry.Nodes(v) {
+		if id != me.ID && registry.Addr(v, id) == me.Addr {
+			return true
+		}
+	}
+	return false
 }
 
 // callWatchers sends a query or reports to the node at addr, and returns its answer.

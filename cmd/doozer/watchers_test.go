@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
 	"github.com/ha/doozer/cmd/internal/cli"
+	"github.com/ha/doozer/internal/test/kit/memcluster"
+	"github.com/ha/doozer/peer"
 )
 
 // followChecked opens a mirror whose check takes a second for the value "slow", and rejects the value "bad".
@@ -94,6 +97,34 @@ func TestOutcomesOfWait(t *testing.T) {
 		c.expect(t, 6, "watchers /app/**", "name a file or a directory, such as /app$")
 		c.nodes[2].Crash(t)
 		c.expect(t, 0, "watchers /app", "the watchers of "+c.nodes[2].Addr+" are missing")
+	})
+}
+
+// A restarted node does not know which mirrors have lost it, so a wait gives them time to return.
+func TestWaitAfterARestart(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.expect(t, 0, "put /app/x old")
+		lost := c.nodes[1]
+		var isCut atomic.Bool
+		dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+			if isCut.Load() {
+				return nil, errors.New("no route")
+			}
+			return c.network.Dial(ctx, addr)
+		}
+		cfg := client.Config{DialContext: dial, Pinned: true, MaxBackoff: 100 * time.Millisecond}
+		program, err := cfg.Dial(t.Context(), lost.Addr)
+		assert.Equal(t, nil, err)
+		defer program.Close()
+		_, err = program.Mirror(t.Context(), "/app/**")
+		assert.Equal(t, nil, err)
+
+		isCut.Store(true)
+		lost.Crash(t)
+		memcluster.StartNode(t, peer.Config{Addr: lost.Addr, Attach: []string{virtualAddr}})
+		time.AfterFunc(time.Second, func() { isCut.Store(false) })
+		c.expect(t, 0, "put -wait /app/x new", "^doozer: 1 of 1 mirror runs")
 	})
 }
 

@@ -37,6 +37,10 @@ const (
 	gapTime = time.Second
 )
 
+// RestartTime is how long after its restart a node counts as silent for Await, because it does not know the
+// mirrors that have lost it. A wait that begins after the restart outlasts that time.
+const RestartTime = returnTime - pollTime
+
 // Fleet is the followers of some paths, with their states at one revision.
 type Fleet struct {
 	Rev      int64

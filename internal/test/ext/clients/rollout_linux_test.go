@@ -105,8 +105,8 @@ func (f *shopFleet) killNode() {
 	f.expectConfirmed(f.putWhenAllAreListed("together"), "together")
 }
 
-// roll makes changes while the nodes restart. A wait may then fail, or miss a program that is between two nodes.
-// But as many programs as it counts have to run the change.
+// roll makes changes while the nodes restart. A wait may then fail, and in a stall of the machine it can miss a
+// program that has been without a node for seconds. But as many programs as it counts have to run the change.
 func (f *shopFleet) roll() {
 	rolled := make(chan error, 1)
 	go func() { rolled <- f.Restart(f.t.Context()) }()

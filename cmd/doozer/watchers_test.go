@@ -108,12 +108,12 @@ func TestWaitAfterARestart(t *testing.T) {
 		lost := c.nodes[1]
 		var isCut atomic.Bool
 		dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
-			if isCut.Load() {
+			if isCut.Load() || addr != lost.Addr {
 				return nil, errors.New("no route")
 			}
 			return c.network.Dial(ctx, addr)
 		}
-		cfg := client.Config{DialContext: dial, Pinned: true, MaxBackoff: 100 * time.Millisecond}
+		cfg := client.Config{DialContext: dial, MaxBackoff: 100 * time.Millisecond}
 		program, err := cfg.Dial(t.Context(), lost.Addr)
 		assert.Equal(t, nil, err)
 		defer program.Close()

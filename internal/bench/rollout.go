@@ -129,7 +129,9 @@ func (r *rollout) change(ctx context.Context, waits bool) (last, exit time.Durat
 		return 0, 0, err
 	}
 	cmd := exec.CommandContext(ctx, r.command[0], r.command[1:]...)
-	cmd.Args = append(cmd.Args, "set", fmt.Sprint("-wait=", waits), rolloutFile, "-1")
+	if cmd.Args = append(cmd.Args, "set", rolloutFile, "-1"); waits {
+		cmd.Args = append(cmd.Args, "-wait")
+	}
 	cmd.Stdin = bytes.NewReader(changeValue(r.next))
 	r.next++
 

@@ -38,7 +38,7 @@ const (
 )
 
 // RestartTime is how long after its restart a node counts as silent for Await, because it does not know the
-// mirrors that have lost it. A wait that begins after the restart outlasts that time.
+// mirrors that have lost it. Await is more patient than that with a silent node.
 const RestartTime = returnTime - pollTime
 
 // Fleet is the followers of some paths, with their states at one revision.
@@ -95,6 +95,7 @@ type Change struct {
 func Await(ctx context.Context, look Look, change Change, progress func(*Fleet)) (*Fleet, error) {
 	var last *Fleet
 	var lastAt time.Time
+	silentAt := change.Begun  // when the latest silent node has become silent
 	var seen []*proto.Watcher // the followers that are known to have existed after the change
 	for {
 		asked := time.Now()
@@ -112,7 +113,10 @@ func Await(ctx context.Context, look Look, change Change, progress func(*Fleet))
 		}
 		seen = withVanished(slices.DeleteFunc(slices.Clone(list.Watchers), mayHaveLeftBefore), seen, now.Sub(lastAt))
 		list.Watchers = withVanished(list.Watchers, seen, 0)
-		change.Rev, last, lastAt = list.Rev, newFleet(list, now.Sub(change.Begun)), now
+		if last != nil && hasOtherNode(list.Silent, last.Silent) {
+			silentAt = now
+		}
+		change.Rev, last, lastAt = list.Rev, newFleet(list, now.Sub(silentAt)), now
 		if last.Outcome != Pending {
 			return last, nil
 		}
@@ -125,6 +129,13 @@ func Await(ctx context.Context, look Look, change Change, progress func(*Fleet))
 			return last, ctx.Err()
 		}
 	}
+}
+
+// hasOtherNode reports whether a list has a node that an earlier list lacks.
+func hasOtherNode(list, earlier []*proto.SilentNode) bool {
+	return slices.ContainsFunc(list, func(n *proto.SilentNode) bool {
+		return !slices.ContainsFunc(earlier, func(e *proto.SilentNode) bool { return e.Addr == n.Addr })
+	})
 }
 
 // withVanished adds to a list the followers that only an earlier list has, which is elapsed older.
@@ -168,7 +179,7 @@ func identityOf(w *proto.Watcher) identity {
 	return identity{user: w.User, mirror: w.Mirror, glob: w.Glob}
 }
 
-// newFleet returns the fleet of a list that was made at the time waited after the change.
+// newFleet returns the fleet of a list. Its silent nodes have had at least the time waited to answer.
 func newFleet(list *proto.Watchers, waited time.Duration) *Fleet {
 	f := &Fleet{Rev: list.Rev, Watchers: list.Watchers, Silent: list.Silent}
 	has := func(state proto.Watcher_State) bool {

@@ -113,6 +113,7 @@ func newNode(ctx context.Context, cfg *Config, me *handshake.Identity, start *sn
 		me:          me,
 		now:         now,
 		wall:        me.Clock.Time,
+		users:       rights.Users{Now: me.Clock.Time},
 		firstCommit: start.FirstCommit,
 		st:          st,
 		durable:     durable.New(st, recovery.DurableNow),

@@ -67,6 +67,20 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 		return err
 	}
 
+	if err := w.checkSteps(u, v, steps); err != nil {
+		return err
+	}
+	if later := w.by.withoutOverdue(u); later != nil {
+		if err := w.checkSteps(later, v, steps); err != nil {
+			return err
+		}
+	}
+	w.user, w.steps = u, steps
+	return nil
+}
+
+// checkSteps returns the error for the first step that the user may not take.
+func (w *GuardedWrite) checkSteps(u *User, v store.View, steps []store.Step) error {
 	for i := range steps {
 		if u.mayTake(v, &steps[i]) {
 			continue
@@ -78,7 +92,6 @@ func (w *GuardedWrite) Decide(v store.View, mutation []byte) error {
 			return w.errorAt(i, errOtherFiles)
 		}
 	}
-	w.user, w.steps = u, steps
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/bmizerany/assert"
 
@@ -51,6 +52,28 @@ func TestDecidesAgain(t *testing.T) {
 	assert.Equal(t, store.Missing, rev)
 	_, err = w.Again(b.st.View(), result)
 	assert.Equal(t, ErrDenied, err)
+}
+
+// After an outage, a write can come before the member's write that ends an overdue membership.
+func TestOverdueMembershipAllowsNoWrite(t *testing.T) {
+	b, end := newTable(t), time.Date(2030, 1, 31, 18, 0, 0, 0, time.UTC)
+	b.raiseFormat()
+	b.set("@oncall", "write /jobs/**\nnone /web/keys")
+	b.set("@web", "write /web/**")
+	l := b.login("groups add up\n@oncall until 2030-01-31T18:00:00Z\n@web")
+	allowedAt := func(now time.Time) (paths []string) {
+		b.Now = func() time.Time { return now }
+		for _, path := range []string{"/jobs/a", "/web/a", "/web/keys"} {
+			m, err := store.EncodeSet(path, nil, store.Clobber)
+			assert.Equal(t, nil, err)
+			if NewGuardedWrite(l).Decide(b.st.View(), m) == nil {
+				paths = append(paths, path)
+			}
+		}
+		return paths
+	}
+	assert.Equal(t, []string{"/jobs/a", "/web/a"}, allowedAt(end.Add(-1)))
+	assert.Equal(t, []string{"/web/a"}, allowedAt(end))
 }
 
 // A user can have as many steps in a transaction as others, and errors name the step that the

@@ -6,8 +6,11 @@ import (
 	"time"
 )
 
-// A membership with a TTL has its end in the user's file. No decision reads a clock: the membership lasts until a
-// member rewrites the file without it. So it ends at the same revision on all nodes, like any other permission.
+// A membership with a TTL has its end in the user's file. It lasts until a member rewrites the file without it. So
+// it ends at the same revision on all nodes, like any other permission, and watches learn of that from the history.
+//
+// After an outage, that rewrite competes with the writes that clients have been repeating. So a write must also be
+// allowed without the overdue memberships. The clock only refuses, and never grants.
 
 // SetEnd sets the end of the user's membership in a group. The zero time removes the end.
 func (u *User) SetEnd(group string, until time.Time) {
@@ -50,6 +53,20 @@ func (u *User) At(now time.Time) *User {
 	}
 	later.Groups = slices.DeleteFunc(slices.Clone(u.Groups), hasEnded)
 	maps.DeleteFunc(later.Until, func(group string, _ time.Time) bool { return hasEnded(group) })
+	return later
+}
+
+// withoutOverdue returns the login's user u without the memberships whose end has passed, or nil if it has none.
+func (l *Login) withoutOverdue(u *User) *User {
+	if len(u.Until) == 0 || l.users.Now == nil {
+		return nil
+	}
+	now := l.users.Now()
+	if end, _ := u.NextEnd(); end.After(now) {
+		return nil
+	}
+	later := u.At(now)
+	later.JoinGroups(func(group string) *User { return u.joined[slices.Index(u.Groups, group)] })
 	return later
 }
 

@@ -16,6 +16,10 @@ import (
 // Another user may end it to take a lock, because only the end of a session gives the lock's holder time to
 // stop: see lockqueue.Revocation. That end deletes all files of the session. So the user must be allowed to write
 // each of them, and could have deleted them one by one.
+//
+// A file that the session gets between this check and the write ends with it, as if the session had expired. No check
+// in the transaction can exclude that: a new file leaves the session's own file unchanged, and a check of all links
+// would fail whenever any client takes a lock.
 
 // maxEndedFiles limits the files of a session that another user ends. The node compares each one with the rules,
 // in the goroutine that reads the requests of many clients.

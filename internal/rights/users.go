@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/store"
@@ -17,6 +18,9 @@ import (
 // Users is the table of the users and groups in a tree. It follows the tree. Any goroutine may use
 // it.
 type Users struct {
+	// Now returns the cluster's time. Set it before the first use. If it is nil, no membership is overdue.
+	Now func() time.Time
+
 	mu     sync.RWMutex // locked while a change of users is applied
 	byName map[string]*User
 	rests  restQueue // throttles all users' searches through hidden files together

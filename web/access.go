@@ -216,17 +216,19 @@ func requireVerb(verb proto.Request_Verb, serve endpoint) endpoint {
 }
 
 // requireFigures returns the endpoint for a handler whose answers have figures about the whole tree.
-func requireFigures(h http.Handler) endpoint { return requireUser((*rights.User).SeesFigures, h) }
+func requireFigures(h http.Handler) endpoint {
+	return requireUser((*rights.User).SeesFigures, errFigures, h)
+}
 
 // requireWholeTree returns the endpoint for a handler that only the readers of all files may use.
 func requireWholeTree(h http.Handler) endpoint {
-	return requireUser(func(u *rights.User) bool { return u.ListsAll("/") }, h)
+	return requireUser(func(u *rights.User) bool { return u.ListsAll("/") }, errWholeTree, h)
 }
 
-func requireUser(isAllowed func(*rights.User) bool, h http.Handler) endpoint {
+func requireUser(isAllowed func(*rights.User) bool, refusal error, h http.Handler) endpoint {
 	return func(rq *request) error {
 		if !isAllowed(rq.who.User()) {
-			return errWholeTree
+			return refusal
 		}
 		h.ServeHTTP(rq.w, rq.r)
 		return nil

@@ -25,9 +25,10 @@ var (
 	errHost      = forbidden("this host name is not allowed; ask by IP address, or add the name to the node's certificate or its setting hosts")
 	errRules     = permissionError(http.StatusForbidden, "the rules of the user do not allow this")
 	errForeign   = forbidden("pages of other origins may not ask for this")
-	errWholeTree = permissionError(http.StatusForbidden,
-		"this describes the whole tree, so the user needs the rule read /**; "+
-			"a monitor can use DOOZER_METRICS_SECRET instead")
+	errFigures   = permissionError(http.StatusForbidden,
+		"this describes the whole tree, so the user needs the permission monitor; "+
+			"Prometheus can use DOOZER_METRICS_SECRET instead")
+	errWholeTree = permissionError(http.StatusForbidden, "this describes the whole tree, so the user needs the rule read /**")
 )
 
 // newError returns an error that only HTTP has. All others are in the table of package api.

@@ -78,7 +78,7 @@ func TestWaitingAnswersScriptsWithJSON(t *testing.T) {
 
 // Clients delete their saved copies after PERMISSION_DENIED, so other refusals must not have it.
 func TestReasonsOfRefusals(t *testing.T) {
-	for _, err := range []error{errPermission, errOnlyReads, errOnlyMetrics, errOnlyMonitors, errRules, errWholeTree} {
+	for _, err := range []error{errPermission, errOnlyReads, errOnlyMetrics, errOnlyMonitors, errRules, errFigures, errWholeTree} {
 		assert.Equal(t, "PERMISSION_DENIED", problemOf(err).Reason, err)
 	}
 	for _, err := range []error{errHost, errForeign} {

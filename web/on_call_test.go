@@ -19,6 +19,8 @@ func TestMonitorSeesClientsAndNoFile(t *testing.T) {
 		for _, address := range []string{"/v1/clients", "/metrics"} {
 			assert.Equal(t, want, n.ask(userPassword, "GET", address, "").status, address, rules)
 		}
+		namesPermission := strings.Contains(n.ask(userPassword, "GET", "/metrics", "").body, "needs the permission monitor")
+		assert.Equal(t, want != http.StatusOK, namesPermission)
 		isRestricted := strings.Contains(n.ask(userPassword, "GET", "/v1/cluster", "").body, `"restricted":true`)
 		assert.Equal(t, want != http.StatusOK, isRestricted)
 		for _, address := range []string{"/v1/files/other", "/v1/files/ctl/user/deploy"} {

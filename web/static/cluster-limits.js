@@ -19,7 +19,7 @@ export class Limits {
   element = element("div", "limits");
   #room = new Table("The store and its quotas", { Directory: "path", State: "look", Size: "amount", Limit: "amount" });
   #certificates = new Table("Certificates of nodes and CAs", { Of: "address", State: "look", Expires: "amount" });
-  #noRoom = element("p", "note", "You are not permitted to see the store's size: that needs the permission to read all files.");
+  #noRoom = element("p", "note", "You are not permitted to see the store's size: that needs the permission monitor.");
   #noTLS = element("p", "note", "The cluster runs without TLS.");
 
   constructor() {

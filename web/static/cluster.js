@@ -26,7 +26,7 @@ export class ClusterView {
   #element;
   #stale = element("p", "asof");
   #content = element("div", "content");
-  #noCharts = element("p", "note", "You are not permitted to see the charts: they need the permission to read all files.");
+  #noCharts = element("p", "note", "You are not permitted to see the charts: they need the permission monitor.");
   #nodes = newNodes();
   #limits = new Limits();
   #recovery = new Recovery();

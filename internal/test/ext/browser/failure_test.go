@@ -135,7 +135,7 @@ func TestBrowserFollowsPermissions(t *testing.T) {
 	b.visit("#cluster")
 	b.until(texts("#members .of-node dd")+".slice(2)", []any{"not permitted", "not permitted"})
 	b.until(texts("#members .chart"), []any{})
-	b.until(text("#members .content > .note"), "You are not permitted to see the charts: they need the permission to read all files.")
+	b.until(text("#members .content > .note"), "You are not permitted to see the charts: they need the permission monitor.")
 	b.endStep("restricted")
 	b.visit("#clients")
 	b.until(text("#clients .asof"), "You are not permitted to see the clients: only administrators and monitors are.")

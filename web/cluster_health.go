@@ -222,7 +222,7 @@ type healthInfo struct {
 	State    health.State   `json:"state"`
 	Findings health.Verdict `json:"findings"`        // the worst first
 	Steps    string         `json:"steps,omitempty"` // the command that prints the manual for the first finding
-	// Warning is set if the state is "well", but the cluster is too small to survive a failure.
+	// Warning is set if the state is "well", but the cluster has only two members.
 	Warning string `json:"warning,omitempty"`
 }
 

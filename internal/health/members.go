@@ -101,14 +101,13 @@ func (f Facts) describeTolerance() string {
 	return ""
 }
 
-// ToleranceWarning returns a clause for a cluster that is well, but too small to survive a failure. It returns ""
-// for a larger cluster. That is no finding, because an operator may want such a cluster.
+// ToleranceWarning returns a clause for a cluster of two members, which needs both for each write. It returns ""
+// for any other size: a single node is usually meant to be alone, and the tree does not record a planned size.
 func ToleranceWarning(st *proto.Status) string {
-	if len(st.Members) == 0 || margin(st) > 0 {
+	if len(st.Members) != 2 {
 		return ""
 	}
-	return "one more failure would stop writes: the cluster has only " + count(len(st.Members), "member") +
-		", and fault tolerance needs 3"
+	return "one more failure would stop writes: the cluster has only 2 members, and fault tolerance needs 3"
 }
 
 func (f Facts) noMajority() Finding {

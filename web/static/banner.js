@@ -84,7 +84,7 @@ export function linksTo(pages) {
 
 /**
  * Returns the line for a finding, with the same text as in doozer status. A cluster that is well needs no action, so its details
- * are only in the tooltip, unless it cannot survive a failure.
+ * are only in the tooltip, unless the node sends a warning.
  * @param {Finding} finding
  * @returns {HTMLElement}
  */

@@ -129,6 +129,8 @@ func (b *tab) endStep(name string) {
 func (d *dailyWork) fitPhone() {
 	b := d.user
 	b.untilSays(".rows", "db.yaml")
+	b.until(text("#banner"), "well: the cluster works.") // a single node is no cause for a warning
+	b.until(bannerIsCut, false)
 	b.endStep("bars")
 	b.until(`document.querySelector("#tree .list").getBoundingClientRect().top <= innerHeight / 4`, true)
 	b.until(texts("#rev, .rev, #time .at"), []any{})

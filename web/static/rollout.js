@@ -65,6 +65,7 @@ export class Rollout {
   #path = "";
   #rev = 0; // the revision of the change; 0 if none is shown
   #isUndoing = false; // whether the user has asked to undo the change
+  #isDeleted = false; // whether the panel has last shown no file
   #following = new AbortController();
   #status = element("p");
   #buttons = element("p", "buttons");
@@ -105,14 +106,26 @@ export class Rollout {
 
   /**
    * Compares the change with the file that the panel shows. An outcome ends with the file's next change. Only the user's undo
-   * is followed, so that a busy file causes no requests.
+   * is followed, so that a busy file causes no requests. A wait ends too: a mirror that runs the later change would count as
+   * running this one, although it may have rejected it.
    * @param {{rev: number, asOf: number}} now
    */
   see({ rev, asOf }) {
     const latest = rev || asOf; // a deleted file has no revision
-    if (this.#rev === 0 || latest <= this.#rev) return;
+    const staysDeleted = this.#isDeleted && rev === 0;
+    this.#isDeleted = rev === 0;
+    if (this.#rev === 0 || latest <= this.#rev || staysDeleted) return;
     if (this.#isUndoing) void this.follow(this.#path, { rev: latest, sentAt: performance.now() - UNDO_AGE });
-    else if (this.element.dataset.outcome !== "pending") this.hide();
+    else if (this.element.dataset.outcome === "pending") this.#giveUp(latest);
+    else this.hide();
+  }
+
+  /** @param {number} latest the revision that has replaced the change */
+  #giveUp(latest) {
+    const said = `The file has changed again before the programs confirmed revision ${this.#rev}.`;
+    this.hide();
+    this.#rev = latest; // the sentence ends with the next change
+    this.#show("unconfirmed", said);
   }
 
   /** Stops asking, and removes the outcome. */

@@ -177,6 +177,13 @@ func TestBrowserFollowsRollout(t *testing.T) {
 	save("103")
 	b.until(text(".rollout p"), "No program follows this file.")
 
+	// Mirrors that run a later change do not confirm the user's.
+	n.has(shops(proto.Watcher_BEHIND))
+	save("104")
+	b.until(text(".rollout p"), "Revision 7 runs in 0 of 1 mirror. Waiting…")
+	w.set("/app/limit", "105")
+	b.until(text(".rollout p"), "The file has changed again before the programs confirmed revision 7.")
+
 	// A restarted node knows nothing of the mirrors that it had.
 	b.until(`import("./static/rollout.js").then(({ describeProgress }) => describeProgress(
 	  { rev: 9, outcome: "confirmed", counts: { current: 2, behind: 0, rejected: 0, gone: 0, plain: 0 } }, 3).said)`,

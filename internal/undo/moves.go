@@ -100,12 +100,15 @@ func (t *movingTxn) findRoots() *moveRoots {
 	return r
 }
 
+// IsMove reports whether the command is a move, or the undo of one.
+func (c Command) IsMove() bool { return c.Kind == Move || c.Kind == Undo && c.roots.last != 0 }
+
 // RootsOfMove returns the source and the target path of a move, from the changes of one of its transactions. The
 // undo of a move is a move in the other direction. ok is false if the changes are of another command, or do not
 // show both paths.
 func RootsOfMove(changes []Event) (from, to string, ok bool) {
 	t := movingTxn{Command: CommandOf(changes[0].Fields, changes[0].Rev)}
-	if t.Kind != Move && (t.Kind != Undo || t.roots.last == 0) {
+	if !t.IsMove() {
 		return "", "", false
 	}
 	for _, c := range changes {

@@ -20,7 +20,7 @@ type Command struct {
 	Time   time.Time `json:"time,omitzero"` // the time of revision Rev
 	By     string    `json:"by,omitempty"`
 	Kind   string    `json:"kind"`  // the kind of command, such as "set", "import" or "undo"
-	Files  int       `json:"files"` // the number of its changes
+	Files  int       `json:"files"` // the number of its changes; the two of a moved file count once
 	Reason string    `json:"reason,omitempty"`
 
 	of        undo.Command
@@ -72,6 +72,15 @@ func (c *Command) kind(namesDrains bool) string {
 		return "set"
 	}
 	return "txn"
+}
+
+// countFiles returns the number of files of a complete command, as the web UI counts them. A filter, or the rules of
+// the user, can hide either path of a moved file. An undo can also restore files that a move had replaced.
+func (c *Command) countFiles() int {
+	if c.of.IsMove() && (c.of.Kind == undo.Move || c.Files == 2*c.sets) {
+		return max(c.sets, c.Files-c.sets)
+	}
+	return c.Files
 }
 
 // revisions yields each revision of a log as a Command, newest first. A Command with Files == 0 only
@@ -173,7 +182,7 @@ func (g *grouping) addRevision(part Command) {
 	begun := part.of.Begun
 	for _, c := range g.byBegun[begun] {
 		if c.of.Is(part.of) {
-			c.Files, c.Reason = c.Files+part.Files, cmp.Or(c.Reason, part.Reason)
+			c.Files, c.sets, c.Reason = c.Files+part.Files, c.sets+part.sets, cmp.Or(c.Reason, part.Reason)
 			return
 		}
 	}
@@ -200,7 +209,8 @@ func (g *grouping) yieldComplete(reached int64, yield func(Command, error) bool)
 		if c.of.Begun > 0 && c.of.Begun+1 < reached {
 			break
 		}
-		if c.Kind = c.kind(g.namesDrains); !yield(*c, nil) {
+		whole := *c
+		if whole.Kind, whole.Files = c.kind(g.namesDrains), c.countFiles(); !yield(whole, nil) {
 			return false
 		}
 	}

@@ -133,6 +133,18 @@ func TestUndoOfLargeMoveRestoresOriginals(t *testing.T) {
 	assert.Equal(t, [2]int{400, 0}, c.counts())
 }
 
+func TestUndoCountsMovedFileOnce(t *testing.T) {
+	c := newCluster(t)
+	c.put(manyFiles(44, "/d/from", "x"))
+	assert.Equal(t, nil, c.move(t.Context(), false))
+
+	cmd, asked := c.command(nil), ""
+	cmd.Confirm = func(_ context.Context, question string) error { asked = question; return nil }
+	_, err := cmd.TakeBackLastChange(t.Context(), []string{"/d/from", "/d/to"})
+	assert.Equal(t, nil, err)
+	assert.Equal(t, "Move 44 files back?", asked)
+}
+
 func TestLongWalkShowsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said strings.Builder

@@ -128,13 +128,28 @@ func printSummary(w io.Writer, changes []undo.Change, created string) {
 func question(changes []undo.Change) string {
 	deleted := countDeletions(changes)
 	written := filesText(len(changes) - deleted)
-	switch deleted {
-	case 0:
+	switch {
+	case deleted == 0:
 		return "Write " + written + "?"
-	case len(changes):
+	case deleted == len(changes):
 		return "Delete " + filesText(deleted) + "?"
+	case onlyMoveBack(changes):
+		return "Move " + written + " back?"
 	}
 	return fmt.Sprintf("Write %s, and delete %d?", written, deleted)
+}
+
+// onlyMoveBack reports whether the changes are pairs, each of which takes a moved file back to its old path.
+func onlyMoveBack(changes []undo.Change) bool {
+	oldPaths := make(map[string]bool)
+	for i := range changes {
+		if c := &changes[i]; !c.Want.Exists() {
+			oldPaths[c.Needs()] = true
+		}
+	}
+	isOtherWrite := func(c undo.Change) bool { return c.Want.Exists() && !oldPaths[c.Path] }
+	deleted := countDeletions(changes)
+	return len(changes) == 2*deleted && !slices.ContainsFunc(changes, isOtherWrite)
 }
 
 func countDeletions(changes []undo.Change) (n int) {

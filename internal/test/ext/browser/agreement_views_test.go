@@ -89,14 +89,12 @@ func changeLines(after int64) string {
 	return fmt.Sprintf(`[...document.querySelectorAll("#changes > .log > li")].map((li) => {
 	  const part = (name) => li.querySelector(":scope > ." + name)?.textContent ?? "";
 	  const files = /^(at least )?[\d,]+(?= file)/.exec(part("summary"))?.[0].replace(",", "") ?? part("summary").split(", ").length;
-	  const movesBack = part("kind") === "undo" && / files? from /.test(part("summary")); // doozer counts both paths
-	  return [part("rev"), part("by").slice("by ".length), part("kind"), movesBack ? 2 * files : files, part("reason")];
+	  return [part("rev"), part("by").slice("by ".length), part("kind"), files, part("reason")];
 	}).filter(([rev]) => rev > %d).map((row) => row.join(" | ")).join("\n")`, after)
 }
 
 // commandsOfDoozer returns a function that says what changeLines must be for a login.
 func commandsOfDoozer(after int64) func(*testing.T, testcluster.Login) string {
-	moved := make(map[string]int) // by login and revision
 	return func(t *testing.T, login testcluster.Login) string {
 		var lines []string
 		for _, c := range listWith[struct {
@@ -104,12 +102,6 @@ func commandsOfDoozer(after int64) func(*testing.T, testcluster.Login) string {
 			By, Kind, Reason string
 			Files            int
 		}](t, login, "log", "-commands", "-from", fmt.Sprint(after+1)) {
-			key := fmt.Sprint(login.File, c.Rev)
-			if _, isKnown := moved[key]; c.Kind == "mv" && !isKnown {
-				changes := listWith[proto.LogEntry](t, login, "log", "-change", fmt.Sprint(c.Rev))
-				moved[key] = len(slices.DeleteFunc(changes, func(e proto.LogEntry) bool { return e.Op != "del" }))
-			}
-			c.Files = cmp.Or(moved[key], c.Files) // doozer counts the changes at both paths, and the page the moved files
 			lines = append(lines, fmt.Sprintf("%d | %s | %s | %d | %s", c.Rev, c.By, c.Kind, c.Files, c.Reason))
 		}
 		return strings.Join(lines, "\n")

@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"hash/crc32"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -143,26 +142,18 @@ func readSnapshot(v visible.View, user *rights.User, now time.Time) (*sessionSna
 	return s, nil
 }
 
-// nameStoppingPlaces gives the places of revoked sessions their sessions, labels and roles back, and records them in
-// s.stopping. Such a place has a TTL instead of a session, so package owners takes it for an obstacle.
+// nameStoppingPlaces gives the places of revoked sessions their labels from the history, and records their ends in
+// s.stopping.
 func (s *sessionSnapshot) nameStoppingPlaces(v visible.View, locks []owners.Lock, now time.Time) {
 	lifetimes := v.Lifetimes(now)
 	for _, l := range locks {
 		for i := range l.Queue {
 			p := &l.Queue[i]
-			if !p.Expires || !ctl.HasEntryName(p.Path) {
+			if !p.IsStopping {
 				continue
 			}
-			session := path.Base(p.Path)[:ctl.GeneratedNameLen]
-			if _, isAlive := v.File(ctl.Sessions + "/" + session); isAlive {
-				continue
-			}
-
 			_, linkRev := v.Get(ctl.Links + p.Path)
-			p.Role, p.Session, p.Label = owners.Waiter, session, past.OwnerOfEnded(v, session, linkRev)
-			if i < l.Front {
-				p.Role = owners.Holder
-			}
+			p.Label = past.OwnerOfEnded(v, p.Session, linkRev)
 			s.stopping[p.Path] = time.Time{}
 			if ttl := lifetimes.Of(p.Path, p.Token); ttl.Whole > 0 {
 				s.stopping[p.Path] = now.Add(ttl.Left)

@@ -2,6 +2,7 @@ package owners
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"time"
 
@@ -40,7 +41,10 @@ type Place struct {
 	Session string    // "" for an obstacle
 	Label   string    // describes the session's program
 	Since   time.Time // when the file was written; zero if the cluster does not know it
-	Expires bool      // the obstacle has a TTL
+	Expires bool      // the file has a TTL instead of a session
+	// IsStopping is true if Session was revoked, and the file stays so that its program has time to stop. Label is
+	// empty then, because only the history has it.
+	IsStopping bool
 
 	Publishes bool   // the file has a value of its own, as that of an election's candidate has
 	Value     []byte // that value
@@ -73,6 +77,12 @@ func (s *Set) Locks(isWanted func(dir string) bool) (locks []Lock, _ error) {
 			return nil, err
 		}
 
+		for i := range queue {
+			if err := s.markIfStopping(&queue[i]); err != nil {
+				return nil, err
+			}
+		}
+
 		slices.SortStableFunc(queue, func(a, b Place) int { return cmp.Compare(a.Token, b.Token) })
 		for len(queue) > 0 && queue[len(queue)-1].isStray() { // such a file blocks no waiter
 			queue = queue[:len(queue)-1]
@@ -102,6 +112,20 @@ func (s *Set) newPlace(dir string, f *store.File) Place {
 		}
 	}
 	return p
+}
+
+// markIfStopping turns an obstacle into a waiter if it is the place of a revoked session. Only the name of such a file
+// still tells its session.
+func (s *Set) markIfStopping(p *Place) error {
+	if !p.Expires || !ctl.HasEntryName(p.Path) {
+		return nil
+	}
+	session := path.Base(p.Path)[:ctl.GeneratedNameLen]
+	_, isAlive, err := s.tree.Get(ctl.Sessions + "/" + session)
+	if err == nil && !isAlive {
+		p.Role, p.Session, p.IsStopping = Waiter, session, true
+	}
+	return err
 }
 
 // newLock returns the lock with a sorted queue, and marks its holders.

@@ -273,13 +273,15 @@ var LocksVerb = subcmd.Verb{
 - A semaphore has a row for each holder, which ends as in "(2 of 3)".
 - A directory stands for all locks below it.
 - A file without a session that blocks waiters has a row too. Delete that file,
-  unless it expires: its holder may still be stopping. The file of an ended
-  session has a row until it expires, even without waiters.
+  unless it expires: its holder may still be stopping.
+- A holder whose session was ended keeps its row while it has time to stop. The
+  row says when the lock passes on.
 - To break a lock, end the holder's session: "doozer rm /ctl/sess/<session>".
   See "doozer help doc/sessions.md#end-a-session".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",
   and the number of its present holders in "held". A file that blocks the queue
-  has an empty "session", and its path in "obstacle".
+  has an empty "session", and its path in "obstacle". The file of an ended
+  session also has "stopping".
 `,
 	Run: printLocks,
 }
@@ -296,6 +298,7 @@ type lock struct {
 type holder struct {
 	Session  string `json:"session"`
 	Obstacle string `json:"obstacle,omitempty"` // the path of the blocking file, if the entry has no session
+	Stopping bool   `json:"stopping,omitempty"` // the file's session has ended, and its program has time to stop
 	Label    string `json:"label,omitempty"`
 	Token    int64  `json:"token"`
 	Since    string `json:"since,omitempty"` // when the holder asked for the lock
@@ -308,9 +311,9 @@ func lockToJSON(l *owners.Lock) lock {
 		object.Limit, object.Held = l.Limit, l.Front
 	}
 	for i, p := range l.Queue {
-		h := holder{Session: p.Session, Label: p.Label, Token: p.Token}
-		if p.Role == owners.Obstacle {
-			h.Obstacle = p.Path
+		h := holder{Session: p.Session, Label: p.Label, Token: p.Token, Stopping: p.IsStopping}
+		if p.Role == owners.Obstacle || p.IsStopping { // A script must not take an ended session for the holder.
+			h.Session, h.Obstacle = "", p.Path
 		}
 		if i < l.Front && !p.Since.IsZero() {
 			h.Since = p.Since.UTC().Format(time.RFC3339)
@@ -324,7 +327,12 @@ func lockToJSON(l *owners.Lock) lock {
 }
 
 // addLockRows adds a row for each holder and obstacle to a table, or one object to JSON.
-func addLockRows(t *subcmd.Table, l *owners.Lock) {
+func addLockRows(ctx context.Context, t *subcmd.Table, l *owners.Lock) {
+	for i := range l.Queue {
+		if p := &l.Queue[i]; p.IsStopping {
+			p.Label = labelOfEnded(ctx, t.Inv, p)
+		}
+	}
 	object, waiting := lockToJSON(l), l.Count(owners.Waiter)
 	for i, p := range l.Queue {
 		if p.Role == owners.Waiter || i > 0 && t.Inv.Format == subcmd.InJSON {
@@ -334,12 +342,16 @@ func addLockRows(t *subcmd.Table, l *owners.Lock) {
 		if !p.Since.IsZero() {
 			ago = max(0, time.Since(p.Since)).Round(time.Second).String()
 		}
-		if p.Expires {
+		switch {
+		case p.Role == owners.Obstacle && p.Expires:
 			label = p.Path + " is in the way until it expires"
-		} else if p.Role == owners.Obstacle {
+		case p.Role == owners.Obstacle:
 			label = p.Path + " is in the way"
-		} else if l.Limit > 1 {
+		case l.Limit > 1:
 			label = fmt.Sprintf("%s (%d of %d)", cmp.Or(label, "-"), i+1, l.Limit)
+		}
+		if p.IsStopping {
+			label = cmp.Or(label, "-") + ": " + describeStop(ctx, t.Inv, p.Path)
 		}
 		t.AddRow(object, l.Path, p.Token, waiting, ago, p.Session, label)
 	}
@@ -373,7 +385,7 @@ func printLocks(ctx context.Context, inv *subcmd.Invocation, args []string) erro
 
 	t := inv.NewTable("PATH", "TOKEN", "WAITING", "SINCE", "SESSION", "HOLDER")
 	for i := range locks {
-		addLockRows(t, &locks[i])
+		addLockRows(ctx, t, &locks[i])
 	}
 	t.Print()
 	return nil

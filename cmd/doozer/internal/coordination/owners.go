@@ -3,9 +3,11 @@ package coordination
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/internal/ctl"
 	"github.com/ha/doozer/internal/meta/owners"
 	"github.com/ha/doozer/internal/rights/own"
 	"github.com/ha/doozer/proto"
@@ -61,4 +63,30 @@ func (t remoteTree) Get(path string) (value []byte, ok bool, _ error) {
 		return nil, false, nil
 	}
 	return value, rev > 0, err
+}
+
+// labelOfEnded returns the label of a stopping place's session, or "" if the history no longer has it.
+func labelOfEnded(ctx context.Context, inv *subcmd.Invocation, p *owners.Place) string {
+	// The file got its TTL at or after the session's end. Until then, a file in ctl.Ended has the revision of that end.
+	_, rev, err := inv.Client.Get(ctx, ctl.Links+p.Path, inv.ReadOptions()...)
+	if err != nil || rev <= 1 {
+		return ""
+	}
+	if _, endRev, err := inv.Client.Get(ctx, ctl.Ended+"/"+p.Session, client.At(rev-1)); err == nil && endRev > 1 {
+		rev = endRev
+	}
+	text, _, err := inv.Client.Get(ctx, ctl.Sessions+"/"+p.Session, client.At(rev-1))
+	if err != nil {
+		return ""
+	}
+	return ctl.ParseSession(string(text)).Label
+}
+
+// describeStop says when the file of a stopping holder gives way, in the words of the web UI.
+func describeStop(ctx context.Context, inv *subcmd.Invocation, file string) string {
+	when := "when its program has had time to stop"
+	if left, lifetime, err := inv.Client.TimeLeft(ctx, file, inv.ReadOptions()...); err == nil && lifetime > 0 {
+		when = "in " + max(left.Round(time.Second), time.Second).String()
+	}
+	return "its session has ended, and the lock passes on " + when
 }

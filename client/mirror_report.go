@@ -32,6 +32,17 @@ func (u *viewUse) note(v *View, failure error) {
 	}
 }
 
+// runningRev returns the revision that the program runs, or 0 if that is from another history than the view tried.
+// Once the new history has passed such a revision, a node would take it for one of its own.
+func (u *viewUse) runningRev() int64 {
+	old, latest := u.running, u.tried
+	if old == nil || old.readCount != latest.readCount &&
+		(old.rev > latest.readRev || old.saved.IsZero() && old.cluster != latest.cluster) {
+		return 0
+	}
+	return old.rev
+}
+
 // Confirm tells the cluster that the program now runs the view. It has an effect only with Config.ManualConfirm,
 // and does not wait for a node. It ends a rejection of this view or an older one.
 func (v *View) Confirm() { v.noteUse(nil) }
@@ -102,7 +113,7 @@ func (m *Mirror) reportedState() conn.MirrorState {
 	case shown.hasStateOf(use.tried):
 		use.tried = shown
 	}
-	return conn.MirrorState{Checked: use.tried.stage(), Rev: use.running.stage().Rev, Rejection: rejectionText(use.failure)}
+	return conn.MirrorState{Checked: use.tried.stage(), Rev: use.runningRev(), Rejection: rejectionText(use.failure)}
 }
 
 // hasStateOf reports whether v has the revision and the files of another view, which may be nil.

@@ -256,9 +256,9 @@ func TestSavedCopyIsReported(t *testing.T) {
 		rev         int64
 		want        string
 	}{
-		{"the copy is current", "one", 5, "checked 5 runs 5"},
-		{"the files are invalid", "bad", 8, "checked 8 runs 5 bad"},
-		{"the files of another cluster are invalid", "bad", 3, "checked 3 runs 0 bad"},
+		{"the copy is current", "one", 5, "runs 5"},
+		{"the files are invalid", "bad", 8, "runs 5 bad"},
+		{"the files of another cluster are invalid", "bad", 3, "runs 0 bad"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			saved := SavedCopy{File: filepath.Join(t.TempDir(), "copy")}
@@ -274,8 +274,10 @@ func TestSavedCopyIsReported(t *testing.T) {
 				n.world.do("a:1", func(a *fakeMember) { a.refuse = false })
 				time.Sleep(time.Minute)
 				n.world.do("a:1", func(*fakeMember) { n.reports = nil })
-				n.send(askAt(c.rev))
-				n.expect(0, c.want)
+				for _, rev := range []int64{c.rev, 20} {
+					n.send(askAt(rev))
+					n.expect(0, fmt.Sprint("checked ", rev, " ", c.want))
+				}
 			})
 		})
 	}

@@ -197,7 +197,8 @@ type fileWatch struct {
 // watchFile follows the changes of a file after a revision of a cluster, until ctx ends. If the node no longer
 // has them, it asks no other node, because that would move the client's other requests too.
 func (c *Client) watchFile(ctx context.Context, from *conn.Cluster, path string, after int64) (*fileWatch, error) {
-	watch, err := c.newWatch(ctx, from, &conn.WatchCursor{Glob: path, From: after + 1, Shown: after, NoMove: true})
+	cursor := &conn.WatchCursor{Glob: path, From: after + 1, Shown: after, NoMove: true, Unlisted: true}
+	watch, err := c.newWatch(ctx, from, cursor)
 	if err != nil {
 		return nil, err
 	}

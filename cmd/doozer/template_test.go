@@ -22,8 +22,8 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// templateRun is "doozer template" of the number in /c/v, and after a 9 also of /c/w. It has one node, and runs in
-// virtual time, which stands still during a hook.
+// templateRun is "doozer template" of the number in /c/v, after a 9 also of /c/w, and after a 66 of $PASSWORD. It has
+// one node, and runs in virtual time, which stands still during a hook.
 type templateRun struct {
 	t      *testing.T
 	writer *client.Client
@@ -35,7 +35,8 @@ func eachTemplate(t *testing.T, first string, flags []string, test func(*testing
 	for name, saving := range map[string][]string{"plain": nil, "saved": {"-saved", "copy", "-glob", "/c/**"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			assert.Equal(t, nil, os.WriteFile("tmpl", []byte(`{{int (getv "/c/v")}}{{if eq (getv "/c/v") "9"}}{{getv "/c/w"}}{{end}}`+"\n"), 0o600))
+			assert.Equal(t, nil, os.WriteFile("tmpl", []byte(`{{int (getv "/c/v")}}{{if eq (getv "/c/v") "9"}}{{getv "/c/w"}}{{end}}`+
+				`{{if eq (getv "/c/v") "66"}}{{int (env "PASSWORD")}}{{end}}`+"\n"), 0o600))
 			inVirtualTime(t, func(t *testing.T) {
 				addr := memcluster.StartNode(t, peer.Config{Addr: virtualAddr}).Addr
 				writer, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), addr)
@@ -134,6 +135,30 @@ func TestTemplateConfirmsAfterItsReload(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		r.expect(failed, proto.Watcher_CURRENT, "")
 		assert.Equal(t, "1 2 3 4", r.reloads())
+	})
+}
+
+func TestTemplateKeepsItsEnvironmentOutOfARejection(t *testing.T) {
+	t.Setenv("PASSWORD", "hunter2")
+	eachTemplate(t, "0", nil, func(t *testing.T, r *templateRun) {
+		w := r.expect(r.set("/c/v", "66"), proto.Watcher_REJECTED, "template: tmpl:1:")
+		assert.T(t, !strings.Contains(w.Message, "hunter2"), w.Message)
+		r.expect(r.set("/c/v", "x"), proto.Watcher_REJECTED, "error calling int")
+	})
+}
+
+// A registration watches its own file, but runs no configuration.
+func TestRegistrationIsNoFollower(t *testing.T) {
+	eachTemplate(t, "0", nil, func(t *testing.T, r *templateRun) {
+		registration, err := r.writer.Register(t.Context(), "/c/www", "a", []byte("10.0.0.7:80"))
+		assert.Equal(t, nil, err)
+		defer registration.Close(t.Context())
+		time.Sleep(time.Minute)
+		count, _, err := watchers.Count(t.Context(), r.writer.Watchers, []string{"/c/www/a"})
+		assert.Equal(t, nil, err)
+		templates, _, err := watchers.Count(t.Context(), r.writer.Watchers, []string{"/c/www/none"})
+		assert.Equal(t, nil, err)
+		assert.Equal(t, templates, count)
 	})
 }
 

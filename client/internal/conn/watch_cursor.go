@@ -16,7 +16,7 @@ type WatchCursor struct {
 	Below     bool
 	Instances bool   // ask for Reply.Instance; this implies Below
 	NoMove    bool   // do not try other nodes if this one no longer has the revision
-	Unlisted  bool   // the watch serves only the connection, so WATCHERS leaves it out
+	Unlisted  bool   // the watch serves only the library, so WATCHERS leaves it out
 	ForOthers bool   // add Previous and progress events: see Client.WatchPrevious
 	Progress  bool   // add progress events, which have no Path, but not Previous
 	From      int64  // the next revision to request; 0: the first answer tells it

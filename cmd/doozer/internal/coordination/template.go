@@ -153,6 +153,8 @@ func (r *rendering) run(ctx context.Context, inv *subcmd.Invocation, args []stri
 		return err
 	}
 	announce(inv, r.name)
+	inv.Config.Unlisted = r.source.once // with -saved, it has a mirror for a moment
+
 	from, err := localfile.StatRegular(source) // opening a pipe could block
 	if err != nil {
 		return err
@@ -270,7 +272,7 @@ func (r *rendering) renderAndApply(ctx context.Context) (left time.Duration, may
 	text, err := r.renderText(ctx)
 	if err != nil {
 		r.pace.dropChanges()
-		r.live.State().Settle(ctx, err)
+		r.live.State().Settle(ctx, r.live.ForOthers(err))
 		return 0, !errors.As(err, new(validate.Error)) && !errors.Is(err, client.ErrPermission), err
 	}
 	r.noteText(text)

@@ -56,12 +56,16 @@ func (r *savedRendering) acceptView(ctx context.Context, v *client.View) error {
 	defer r.mu.Unlock()
 	r.live.TakeView(v)
 	text, err := r.renderText(ctx)
-	if err == nil {
+	isRendered := err == nil
+	if isRendered {
 		err = r.checkText(ctx, text)
 	}
 	if err != nil {
 		if !r.source.once && ctx.Err() == nil {
 			r.inv.Report("%s", cli.OneLine(err))
+		}
+		if !r.source.once && !isRendered { // the mirror reports this error
+			return r.live.ForOthers(err)
 		}
 		return err
 	}

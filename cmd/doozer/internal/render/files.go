@@ -42,6 +42,7 @@ type execution struct {
 	// because its argument is a file instead of a directory.
 	maybeFiles map[string]bool
 	warnings   []string
+	hasReadEnv bool // the function "env" has returned a value, which an error may quote
 }
 
 // FilesMatching returns a set of the files that match a glob. If glob is "", the set holds the files

@@ -43,7 +43,7 @@ func templateFunctions(l *Files) template.FuncMap {
 		"service":  l.listInstances,
 		"default":  orDefault,
 		"json":     parseJSON,
-		"env":      os.Getenv,
+		"env":      l.getVariable,
 		"base":     path.Base,
 		"dir":      path.Dir,
 		"join":     l.joinValues,
@@ -259,4 +259,11 @@ func (l *Files) listNames(dir string, dirs bool) (list []string, err error) {
 	l.noteLookup(prefix+"**", found)
 	slices.Sort(list)
 	return list, nil
+}
+
+// getVariable is the function "env".
+func (l *Files) getVariable(name string) string {
+	value := os.Getenv(name)
+	l.hasReadEnv = l.hasReadEnv || value != ""
+	return value
 }

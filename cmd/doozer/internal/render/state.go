@@ -2,6 +2,8 @@ package render
 
 import (
 	"context"
+	"errors"
+	"strings"
 
 	"github.com/ha/doozer/client"
 )
@@ -16,6 +18,19 @@ type State struct {
 
 // State returns the current state of the files, or nil before the first view.
 func (l *Files) State() *State { return l.state }
+
+// ForOthers returns an error of the latest rendering in the form that other users may see. If the template has read
+// a variable, which can be a secret, only the position in the template remains.
+func (l *Files) ForOthers(err error) error {
+	if !l.hasReadEnv {
+		return err
+	}
+	const hidden = "the rendering has failed; the template reads the environment, so only its own log says why"
+	if position, _, ok := strings.Cut(err.Error(), ": executing "); ok && strings.HasPrefix(position, "template: ") {
+		return errors.New(position + ": " + hidden)
+	}
+	return errors.New(hidden)
+}
 
 // Settle says that the verb runs the state if failure is nil, and otherwise that it rejects the state. It does
 // nothing if s is nil, or if ctx has ended: an interrupted step says nothing about the files.

@@ -486,7 +486,7 @@ type ForwardedReport struct {
 	Stream        string                 `protobuf:"bytes,1,opt,name=stream,proto3" json:"stream,omitempty"` // the value of the header Doozer-Stream
 	Watch         int32                  `protobuf:"varint,2,opt,name=watch,proto3" json:"watch,omitempty"`  // the index of the watch in that stream
 	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`     // the sender of the report
-	Report        *MirrorReport          `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
+	Report        *MirrorReport          `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"` // absent if the client has ended the watch
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

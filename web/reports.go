@@ -26,8 +26,11 @@ const (
 // maxClientID is the most bytes of the client's id in mirrorsHeader.
 const maxClientID = 40
 
-// parseMirrors returns the id of the mirror for each of a stream's watches, or "" for a plain watch. A header such as
-// "x7Qa 1,,2" has the client's id, and an entry for each watch: the number of its mirror, or nothing.
+// unlisted is the entry of mirrorsHeader for a watch that is no follower: see proto.Request.Unlisted.
+const unlisted = "-"
+
+// parseMirrors returns the id of the mirror for each of a stream's watches, "" for a plain watch, or unlisted. A header
+// such as "x7Qa 1,,-" has the client's id, and an entry for each watch: the number of its mirror, nothing, or unlisted.
 func parseMirrors(header string, watches int) ([]string, error) {
 	if header == "" {
 		return make([]string, watches), nil
@@ -41,12 +44,12 @@ func parseMirrors(header string, watches int) ([]string, error) {
 	}
 	ids := strings.Split(list, ",")
 	for i, entry := range ids {
-		if ids[i] = strings.TrimSpace(entry); ids[i] == "" {
+		if ids[i] = strings.TrimSpace(entry); ids[i] == "" || ids[i] == unlisted {
 			continue
 		}
 		number, err := strconv.ParseUint(ids[i], 10, 64)
 		if err != nil {
-			return nil, badRequest("%s has the entry %.40q, which is not a number", mirrorsHeader, entry)
+			return nil, badRequest("%s has the entry %.40q, which is not a number or %q", mirrorsHeader, entry, unlisted)
 		}
 		ids[i] = client + "." + strconv.FormatUint(number, 10)
 	}
@@ -54,8 +57,8 @@ func parseMirrors(header string, watches int) ([]string, error) {
 }
 
 // addFollowers lists the watches of a stream until the caller calls remove. It returns an entry for each watch, which
-// is nil if the user may not open the watch. It has to precede the response's headers, since reports can follow these
-// at once.
+// is nil if the watch is unlisted, or the user may not open it. It has to precede the response's headers, since reports
+// can follow these at once.
 func (rq *request) addFollowers(specs []watchSpec) (entries []*followers.Entry, remove func(), err error) {
 	mirrors, err := parseMirrors(rq.r.Header.Get(mirrorsHeader), len(specs))
 	if err != nil {
@@ -64,7 +67,7 @@ func (rq *request) addFollowers(specs []watchSpec) (entries []*followers.Entry, 
 	registry, f := &rq.limits.Followers, rq.follower()
 	entries = make([]*followers.Entry, len(specs))
 	for i, spec := range specs {
-		if !isMonitoring(rq.r) && rq.who.User().MaySearch(spec.glob) {
+		if mirrors[i] != unlisted && !isMonitoring(rq.r) && rq.who.User().MaySearch(spec.glob) {
 			f.Glob, f.Mirror, entries[i] = spec.glob, mirrors[i], new(followers.Entry)
 			registry.Add(entries[i], f, rq.place.Holder)
 		}
@@ -145,15 +148,17 @@ func parseReports(body []byte, user string) (token string, reports []*proto.Forw
 	}
 
 	for i, object := range objects {
-		r := new(proto.MirrorReport)
+		r, hasEnded := new(proto.MirrorReport), false
 		f := &proto.ForwardedReport{Stream: token, User: user, Report: r}
 		if err := strictjson.Read(object, map[string]any{
 			"watch": &f.Watch, "number": &r.Number, "checked": &r.Checked, "rev": &r.Rev,
-			"rejection": &r.Rejection, "since_ms": &r.SinceMs,
+			"rejection": &r.Rejection, "since_ms": &r.SinceMs, "ended": &hasEnded,
 		}); err != nil {
 			return "", nil, badRequest("report %d: %v", i, err)
 		}
-		if err := api.CheckReport(r); err != nil {
+		if hasEnded {
+			f.Report = nil
+		} else if err := api.CheckReport(r); err != nil {
 			return "", nil, badRequest("report %d: %s", i, problemOf(err).Detail)
 		}
 		reports = append(reports, f)

@@ -82,6 +82,26 @@ func TestMirrorOverHTTPIsAskedAndListed(t *testing.T) {
 	}
 }
 
+// A shared stream carries the watches that its client has ended, and those that are unlisted.
+func TestEndedAndUnlistedWatchesAreNoFollowers(t *testing.T) {
+	w := newWriter(t, store.Config{})
+	w.set("/c/a", "1")
+	_, url := start(t, configOf(w.Store))
+	watch := watchAfter("/c", 1)
+	_, stream := openMirrors(t, url, "POST", "/v1/watches", watchList(watch, watch, watch, watch), "id 1,,-,2")
+	countsAfter := func(reports string) watchers.Counts {
+		text := fmt.Sprintf(`{"stream":%q,"reports":[%s]}`, stream.Header.Get(streamHeader), reports)
+		assert.Equal(t, http.StatusNoContent, call(t, "POST", url+"/v1/reports", text, "Content-Type", "application/json").status)
+		return listWatchers(t, url, "path=/c&ask=0").Counts
+	}
+
+	const rejection = `{"watch":0,"number":%d,"checked":1,"rejection":"no"}`
+	assert.Equal(t, watchers.Counts{Rejected: 1, Plain: 1, Behind: 1}, countsAfter(fmt.Sprintf(rejection, 1)))
+	assert.Equal(t, watchers.Counts{Behind: 1}, countsAfter(`{"ended":true},{"watch":1,"ended":true},{"watch":2,"ended":true}`))
+	assert.Equal(t, watchers.Counts{Behind: 1}, countsAfter(`{"ended":true},`+fmt.Sprintf(rejection, 2)))
+	require.Contains(t, body(t, get(t, url+"/metrics")), "\ndoozerd_mirrors_rejecting 0\n")
+}
+
 func TestLongPollIsListedAsAPlainWatch(t *testing.T) {
 	w := newWriter(t, store.Config{})
 	rev := w.set("/c/a", "1")

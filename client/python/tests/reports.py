@@ -12,10 +12,8 @@ import threading
 import time
 
 import doozer
-from doozer import _sharing
 
 _, URL, DIR, FOLDER = sys.argv
-_sharing.LINGER_TIME = 0
 
 
 def check(view: doozer.View) -> int:
@@ -50,6 +48,7 @@ def fork() -> None:
 db = doozer.Client(URL, timeout=60)
 settings = db.mirror(DIR + "/conf/*", save=FOLDER + "/copy", check=check)
 twins = [db.mirror(DIR + "/conf/*") for _ in range(2)]
+registration = db.register(DIR + "/www", "a", "127.0.0.1:80")
 service = db.discover(DIR + "/www")
 watch = db.watch(DIR + "/plain/*")
 changes: list[doozer.Change] = []

@@ -47,11 +47,6 @@ export class Inbox implements Subscription, Queue {
     return this.progress.reporter;
   }
 
-  /** See `Subscription`. The watch of a registration is the library's own. */
-  get needsUnlisting(): boolean {
-    return !this.spec.isOneFile;
-  }
-
   /** A signal that aborts when the inbox is discarded, and accepts no further changes. */
   get signal(): AbortSignal {
     return this.discarded.signal;

@@ -5,8 +5,9 @@
 import type { Rejected } from "./errors.js";
 import type { Event, Stream } from "./exchange.js";
 import type { Nodes } from "./nodes.js";
+import type { Selection } from "./selection.js";
 import { callAfter, sleep } from "./time.js";
-import { behindDelay, redialPause, reportDelay, reportPause, reportTimeout, unaskedPause } from "./timeouts.js";
+import { behindDelay, endDelay, redialPause, reportDelay, reportPause, reportTimeout, unaskedPause } from "./timeouts.js";
 
 const maxRejection = 1000; // bytes of a check's message in a report
 const maxBatch = 1 << 17; // A request takes no further report after this many characters.
@@ -31,13 +32,15 @@ export class Reporting {
     return new Reporter(this, place, () => this.places.delete(key));
   }
 
-  /** Returns the header that says which watches of a request are mirrors. Undefined stands for a plain watch. */
-  headersFor(reporters: (Reporter | undefined)[]): Record<string, string> {
-    if (!reporters.some(Boolean)) return {};
+  /** Returns the header that describes the watches of a request, and lets its stream take reports. `entries` are results of `entryFor`. */
+  headersFor(entries: string[]): Record<string, string> {
     this.id ??= newID();
-    return { "Doozer-Mirrors": `${this.id} ${reporters.map((reporter) => reporter?.place ?? "").join(",")}` };
+    return { "Doozer-Mirrors": `${this.id} ${entries.join(",")}`.trimEnd() };
   }
 }
+
+/** Returns a watch's entry in the header Doozer-Mirrors. It is empty for a plain watch. Nodes do not list the library's own watches. */
+export const entryFor = (reporter: Reporter | undefined, { isOneFile }: Selection): string => (isOneFile ? "-" : String(reporter?.place ?? ""));
 
 /**
  * Returns an id for a client. It need not be secret, and loading `crypto` would slow down each start. The time in microseconds separates
@@ -48,12 +51,13 @@ function newID(): string {
   return parts.map((part) => Math.floor(part).toString(36)).join("");
 }
 
-/** Lets the mirrors of a new stream report to its node, if that takes reports. `reporters` is the list of `headersFor`. */
-export function attachReporters(nodes: Nodes, stream: Stream, reporters: (Reporter | undefined)[]): void {
-  if (!stream.token || !reporters.some(Boolean)) return;
+/** Lets the mirrors of a new stream report to its node, if that takes reports. `reporters` has an item for each watch. */
+export function attachReporters(nodes: Nodes, stream: Stream, reporters: (Reporter | undefined)[]): Outbox | undefined {
+  if (!stream.token) return undefined;
   const outbox = new Outbox(nodes, stream.token, stream.node);
   stream.onClose = () => outbox.close();
   for (const [index, reporter] of reporters.entries()) reporter?.addRoute(outbox, index);
+  return outbox;
 }
 
 /** A node's statement that it has sent all changes up to `rev`. The latest of them has the revision `lastChange`. */
@@ -153,8 +157,9 @@ export class Reporter {
 }
 
 /** Sends the reports of one stream, in one request at a time. It has at most one entry for each watch. */
-class Outbox {
-  private readonly waiting = new Map<number, { due: number; reporter: Reporter }>(); // by the index of the watch
+export class Outbox {
+  private readonly waiting = new Map<number, { due: number; reporter: Reporter | undefined }>(); // by the index of the watch
+  private readonly ended = new Set<number>(); // the indexes of the watches that have left the stream
   private readonly end = new AbortController();
   private runs = false;
   private wake = (): void => undefined; // ends the wait for the next report that is due
@@ -171,12 +176,18 @@ class Outbox {
     return this.end.signal.aborted;
   }
 
-  /** Sends the state that a mirror has at the time `due`, or at an earlier time that is already planned. */
-  add(index: number, reporter: Reporter, due: number): void {
+  /** Sends the state that a watch has at the time `due`, or at an earlier time that is already planned. */
+  add(index: number, reporter: Reporter | undefined, due: number): void {
     if (this.isClosed || (this.waiting.get(index)?.due ?? Infinity) <= due) return;
     this.waiting.set(index, { due, reporter });
     if (this.runs) this.wake();
     else void this.run();
+  }
+
+  /** Tells the node that a watch has left the stream. */
+  endWatch(index: number): void {
+    this.ended.add(index);
+    this.add(index, undefined, performance.now() + endDelay);
   }
 
   /** Gives up the reports, because their stream has ended. */
@@ -206,14 +217,14 @@ class Outbox {
   }
 
   /** Removes the entries that are due. Returns them with their reports. */
-  private takeBatch(): { index: number; reporter: Reporter; report: string }[] {
+  private takeBatch(): { index: number; reporter: Reporter | undefined; report: string }[] {
     const batch = [];
     const now = performance.now();
     let size = 0;
     for (const [index, { due, reporter }] of this.waiting) {
       if (due > now || size >= maxBatch) continue;
       this.waiting.delete(index);
-      const report = reporter.formatReport(index);
+      const report = reporter && !this.ended.has(index) ? reporter.formatReport(index) : JSON.stringify({ watch: index, ended: true });
       if (report) batch.push({ index, reporter, report });
       size += report.length;
     }

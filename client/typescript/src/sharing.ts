@@ -15,9 +15,7 @@
 // - The shared stream never waits for a reader. A watch that it cannot carry continues on a stream of its own, with TCP's flow control
 //   and its own failover, until it has caught up. That one path handles slow readers, short histories, full or old nodes, and
 //   proxies.
-// - A node lists each watch of the stream among the watchers of its files, also one that has left. A mirror would seem to be behind, or
-//   to reject its files, so the stream reopens at its next event. A program's plain watch can wait for another reason to reopen, up to
-//   `lingerTime`. The library's own watches are not worth a handshake.
+// - A node lists each watch of the stream among the watchers of its files. So the client reports the end of a watch that has left.
 // - If a proxy buffers or drops the route of shared streams, the client stops sharing for good, since each try would delay changes again.
 // - The shared stream follows the client to another node. The exception is a move by a renewal's hedge that only the lease has demanded:
 //   its cause is often overload, to which further handshakes would add.
@@ -31,11 +29,11 @@ import { DoozerError, Unavailable } from "./errors.js";
 import { type Event, isAsk, type Stream } from "./exchange.js";
 import type { InstanceFields } from "./instance_fields.js";
 import { watchesPath } from "./nodes.js";
-import { attachReporters, type Reporter, Reporting } from "./reports.js";
+import { attachReporters, entryFor, type Outbox, type Reporter, Reporting } from "./reports.js";
 import { type Asker, type Progress, Resumer, type Source } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
 import { sleep } from "./time.js";
-import { batchTime, gatherTime, lingerTime, placeTime, unsharedTime } from "./timeouts.js";
+import { batchTime, gatherTime, placeTime, unsharedTime } from "./timeouts.js";
 
 const maxWatches = 1024; // the most watches in one shared stream; further watches open another stream
 const maxWaste = 1 << 18; // After this many bytes of events for watches that have left, the stream reopens without those watches.
@@ -79,8 +77,6 @@ export interface Subscription {
   readonly spec: Spec;
   /** Is set if the watch feeds a mirror. */
   readonly reporter?: Reporter | undefined;
-  /** True if the stream has to reopen after the watch has left, so that the node no longer lists it. */
-  readonly needsUnlisting?: boolean;
   /** Receives a change, and returns whether there is room for more. If not, the watch is removed from the stream. */
   takeChange(event: Event, told: Told): boolean;
   /**
@@ -220,7 +216,7 @@ class SharedStream implements Source {
   private readonly subscriptions = new Map<Subscription, () => void>(); // the watches, each with a function that removes its abort listener
   private listed: Subscription[] = []; // the watches in the request of the current stream; events refer to them by index
   private isStale = false; // True if the stream must reopen with a new list of watches.
-  private staleAt = Infinity; // when the stream becomes stale, because its node lists a watch that has ended
+  private outbox: Outbox | undefined; // takes the reports for `listed`; undefined while the stream opens
   private waste = 0; // the bytes of events that the current stream has received for watches that have left
   /**
    * True once the node has shown that it is in contact with the cluster. The first beat does not show that, since a node that is cut off
@@ -280,16 +276,19 @@ class SharedStream implements Source {
 
   /** Removes a watch. Unless the node has ended it with the event `end`, the node keeps sending its events until the stream reopens. */
   private remove(subscription: Subscription, end?: Event): void {
-    if (subscription.needsUnlisting && !end && this.subscriptions.has(subscription)) {
-      this.staleAt = Math.min(this.staleAt, performance.now() + (subscription.reporter ? 0 : lingerTime));
-    }
+    if (!end && this.subscriptions.size > 1 && this.subscriptions.has(subscription)) this.reportEnd(subscription);
     this.subscriptions.get(subscription)?.();
     if (this.subscriptions.delete(subscription)) subscription.takeEnd(end);
     if (this.subscriptions.size === 0) this.end.abort();
   }
 
+  /** Makes the node stop listing a watch that has left. */
+  private reportEnd(subscription: Subscription): void {
+    const index = subscription.spec.isOneFile ? -1 : this.listed.indexOf(subscription);
+    if (index >= 0) this.outbox?.endWatch(index);
+  }
+
   private reopenIfDue(): void {
-    this.isStale ||= this.staleAt < Infinity && this.staleAt <= performance.now();
     if (this.isStale && !this.mature?.isMidway && !this.client.nodes.crowd.holdsWatches) this.mature?.stop();
   }
 
@@ -332,16 +331,17 @@ class SharedStream implements Source {
   private async request(): Promise<Stream> {
     const [{ nodes, timeout }, { signal }] = [this.client, this];
     for (;;) {
-      [this.listed, this.isStale, this.staleAt, this.waste] = [[...this.subscriptions.keys()], false, Infinity, 0];
+      [this.listed, this.isStale, this.waste, this.outbox] = [[...this.subscriptions.keys()], false, 0, undefined];
       for (const subscription of this.listed) subscription.takeGap?.();
       const query = { api: this.listed.map(({ spec }) => queryOf(spec).api).find(Boolean) };
-      const reporters = this.listed.map(({ reporter }) => reporter);
-      const headers = { "Content-Type": "application/json", ...this.sharing.reporting.headersFor(reporters) };
+      const entries = this.listed.map(({ reporter, spec }) => entryFor(reporter, spec));
+      const headers = { "Content-Type": "application/json", ...this.sharing.reporting.headersFor(entries) };
       const content = { query, headers, body: JSON.stringify({ watches: this.listed.map(({ spec }) => entryOf(spec)) }) };
       const request = { method: "POST", path: watchesPath, timeout: Math.max(timeout, nodes.roundTime), repeatable: true, inBackground: true, signal };
       try {
         const stream = await nodes.open({ ...request, ...content, followsRead: !this.sharing.hasWorked }, Infinity);
-        attachReporters(nodes, stream, reporters);
+        this.outbox = attachReporters(nodes, stream, this.listed.map(({ reporter }) => reporter));
+        for (const subscription of this.listed) if (!this.subscriptions.has(subscription)) this.reportEnd(subscription);
         return stream;
       } catch (why) {
         const refused = refusedBy(why, this.listed);

@@ -207,8 +207,8 @@ export const unsharedTime = 60_000;
 export const shortestPause = 2000;
 /** The most milliseconds before a registration's watch reopens a stream of its own. */
 export const longestPause = 10_000;
-/** After a program has closed a plain watch, the shared stream reopens without it within about this many milliseconds. */
-export const lingerTime = 10_000;
+/** The report of a watch's end waits for this many milliseconds, so that a program that closes all its watches sends none. */
+export const endDelay = 100;
 /** Milliseconds for which a mirror's report waits for those of the stream's other mirrors, so that they share a request. */
 export const reportDelay = 2;
 /** A mirror that has not reached an ask says so after this many milliseconds. Most checks end sooner, and then one report is enough. */

@@ -2,7 +2,7 @@ import { type Event, isAsk, type Stream } from "./exchange.js";
 import { Inbox } from "./inbox.js";
 import type { InstanceFields } from "./instance_fields.js";
 import type { Request } from "./nodes.js";
-import { attachReporters } from "./reports.js";
+import { attachReporters, entryFor } from "./reports.js";
 import type { Requester } from "./requester.js";
 import { type Progress, Resumer } from "./resumer.js";
 import { queryOf, type Selection } from "./selection.js";
@@ -123,7 +123,8 @@ export class Watch {
   private requestFor({ rev, last, inBackground = false }: Start, signal: AbortSignal, spent = 0): Request {
     const { client, selection, progress } = this;
     const headers: Record<string, string> = { "Doozer-Seen": String(progress.seen ?? 0), "Doozer-Until": untilRightsChange };
-    Object.assign(headers, client.sharing.reporting.headersFor([progress.reporter]));
+    const entry = entryFor(progress.reporter, selection);
+    if (entry) Object.assign(headers, client.sharing.reporting.headersFor([entry]));
     if (last !== undefined) headers["Last-Event-ID"] = last;
     const query = { ...queryOf(selection), rev: last === undefined ? rev : undefined };
     const timeout = last === undefined ? Math.max(client.timeout - spent, client.timeout / 2) : Math.max(client.timeout, client.nodes.roundTime);

@@ -19,17 +19,10 @@ function check(view) {
   return Number(text);
 }
 
-/** Lets `lingerTime` pass for the watches that `close` ends. */
-function closeLongAgo(close) {
-  const now = performance.now() - 10_000;
-  performance.now = () => now;
-  close();
-  delete performance.now;
-}
-
 const db = new Client(url, { timeout: 60_000 });
 const settings = await db.mirror(`${dir}/conf/*`, { save: `${folder}/copy`, check });
 const twins = [await db.mirror(`${dir}/conf/*`), await db.mirror(`${dir}/conf/*`)];
+await db.register(`${dir}/www`, "a", "127.0.0.1:80");
 await db.discover(`${dir}/www`);
 const watching = new AbortController();
 const changes = Array.fromAsync(db.watch(`${dir}/plain/*`, { signal: watching.signal }));
@@ -42,7 +35,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   } else {
     assert.equal(command, "close");
     twins.pop().close();
-    closeLongAgo(() => watching.abort());
+    watching.abort();
   }
   console.log(line);
 }

@@ -58,7 +58,7 @@ type Registry struct {
 	root      Entry      // the head of the circular list of entries
 	count     int
 	rejecting map[string]int     // the number of rejecting mirrors for each glob
-	streams   map[string]*stream // the HTTP streams with mirrors, by their tokens
+	streams   map[string]*stream // the HTTP streams that take reports, by their tokens
 	departed  departures
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// stream is an HTTP stream with mirrors. Their reports arrive in other requests, which name the stream by its token.
+// stream is an HTTP stream that takes reports. These arrive in other requests, which name the stream by its token.
 type stream struct {
 	user    string
 	entries []*Entry // by the index of the watch; may be nil
@@ -40,13 +40,18 @@ func NodeOf(token string) string {
 	return node
 }
 
-// Deliver passes reports to their mirrors. It drops a report whose stream has ended, or belongs to another user.
+// Deliver passes reports to their mirrors, and removes the entries of watches that their clients have ended. It drops
+// a report whose stream has ended, or belongs to another user.
 func (r *Registry) Deliver(reports []*proto.ForwardedReport) {
 	for _, f := range reports {
 		r.mu.Lock()
 		s := r.streams[f.Stream]
 		r.mu.Unlock()
-		if s != nil && s.user == f.User && f.Report != nil && f.Watch >= 0 && int(f.Watch) < len(s.entries) {
+		switch {
+		case s == nil || s.user != f.User || f.Watch < 0 || int(f.Watch) >= len(s.entries):
+		case f.Report == nil:
+			s.entries[f.Watch].Remove()
+		default:
 			s.entries[f.Watch].Report(f.Report)
 		}
 	}

@@ -11,7 +11,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from math import inf
 from typing import NamedTuple
 
@@ -22,12 +22,17 @@ from ._nodes import Nodes
 from ._runtime import Job, Runtime
 from ._stream import Stream
 from ._survey import try_to_spawn
-from ._timeouts import BEHIND_DELAY, REDIAL_PAUSE, REPORT_DELAY, REPORT_PAUSE, REPORT_TIMEOUT, UNASKED_PAUSE
+from ._timeouts import BEHIND_DELAY, END_DELAY, REDIAL_PAUSE, REPORT_DELAY, REPORT_PAUSE, REPORT_TIMEOUT, UNASKED_PAUSE
 
 MAX_REJECTION = 1000  # bytes of a check's message in a report
 MAX_BATCH = 1 << 17  # A request takes no further report after this many bytes.
 # Reports are given up after so many refusals in a row. Behind a proxy, the next attempt may reach a newer node, or the route is forbidden.
 MAX_REFUSALS = 16
+
+
+def entry_for(reporter: Reporter | None, is_listed: bool) -> str:
+    """Return a watch's entry in the header Doozer-Mirrors. It is empty for a plain watch."""
+    return "-" if not is_listed else str(reporter.place) if reporter else ""
 
 
 class Reporting:
@@ -50,22 +55,21 @@ class Reporting:
         """Undo take_place."""
         self._places.pop((glob, place), None)
 
-    def headers_for(self, reporters: Sequence[Reporter | None]) -> dict[str, str]:
-        """Return the header that says which watches of a request are mirrors. None stands for a plain watch."""
-        if not any(reporters):
-            return {}
+    def headers_for(self, entries: Iterable[str]) -> dict[str, str]:
+        """Return the header that describes the watches of a request, and lets its stream take reports. entries are results of entry_for."""
         client = self._ids.setdefault(os.getpid(), os.urandom(12).hex())
-        return {"Doozer-Mirrors": client + " " + ",".join(str(reporter.place) if reporter else "" for reporter in reporters)}
+        return {"Doozer-Mirrors": (client + " " + ",".join(entries)).rstrip()}
 
-    def attach(self, stream: Stream, reporters: Sequence[Reporter | None]) -> None:
-        """Let the mirrors of a new stream report to its node, if that takes reports. reporters is the list of headers_for."""
-        if not stream.token or not any(reporters):
-            return
+    def attach(self, stream: Stream, reporters: Sequence[Reporter | None]) -> Outbox | None:
+        """Let the mirrors of a new stream report to its node, if that takes reports. reporters has an item for each watch."""
+        if not stream.token:
+            return None
         outbox = Outbox(self, stream.token, stream.node)
         stream.on_close = outbox.close
         for index, reporter in enumerate(reporters):
             if reporter is not None:
                 reporter.add_route(outbox, index)
+        return outbox
 
     async def settle(self) -> None:
         """Wait for the end of the tasks whose streams have ended."""
@@ -165,7 +169,8 @@ class Outbox:
         self._reporting, self._token, self._node = reporting, token, node
         self._runtime, self._scope = reporting.runtime, reporting.runtime.scope()
         self._lock = threading.RLock()  # guards _waiting and _runs; never held during a wait
-        self._waiting: dict[int, tuple[float, Reporter]] = {}  # by the index of its watch: when a mirror's report is due
+        self._waiting: dict[int, tuple[float, Reporter | None]] = {}  # by the index of its watch: when a report is due
+        self._ended: set[int] = set()  # the indexes of the watches that have left the stream
         self._runs = False
         self._bell, self._attempts = self._runtime.bell(), Attempts(self._runtime)
         self._refusals = 0  # the requests that were refused since the last success
@@ -180,8 +185,8 @@ class Outbox:
         """Whether the stream belongs to the caller's process and event loop."""
         return self._scope == self._runtime.scope()
 
-    def add(self, index: int, reporter: Reporter, due: float) -> None:
-        """Send the state that a mirror has at the time due, or at an earlier time that is already planned."""
+    def add(self, index: int, reporter: Reporter | None, due: float) -> None:
+        """Send the state that a watch has at the time due, or at an earlier time that is already planned."""
         if self.is_closed or not self.is_at_home:
             return
         with self._lock:
@@ -191,6 +196,12 @@ class Outbox:
             if not self._runs and (job := try_to_spawn(self._runtime, self._run(), "doozer-reports")):
                 self._runs, self._reporting.senders[self] = True, job
         self._bell.ring()
+
+    def end_watch(self, index: int) -> None:
+        """Tell the node that a watch has left the stream. Further calls do nothing."""
+        if index not in self._ended:
+            self._ended.add(index)
+            self.add(index, None, time.monotonic() + END_DELAY)
 
     def close(self) -> None:
         """Give up the reports, because their stream has ended."""
@@ -217,16 +228,18 @@ class Outbox:
             self._reporting.senders.pop(self, None)
             return None
 
-    def _take_batch(self) -> tuple[dict[int, Reporter], list[str]]:
+    def _take_batch(self) -> tuple[dict[int, Reporter | None], list[str]]:
         """Remove the entries that are due. Return them, and their reports."""
-        batch: dict[int, Reporter] = {}
+        batch: dict[int, Reporter | None] = {}
         reports: list[str] = []
         size, now = 0, time.monotonic()
         for index, (due, reporter) in self._waiting.copy().items():
             if due <= now and size < MAX_BATCH:
                 with self._lock:
                     self._waiting.pop(index, None)
-                if report := reporter.format_report(index):  # without the lock, which a reporter takes after its own
+                # This runs without the lock, which a reporter takes after its own.
+                report = reporter.format_report(index) if reporter and index not in self._ended else f'{{"watch":{index},"ended":true}}'
+                if report:
                     batch[index], size = reporter, size + len(report)
                     reports.append(report)
         return batch, reports

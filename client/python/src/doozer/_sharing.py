@@ -19,13 +19,13 @@ from typing import Any
 from ._attempts import Backoff
 from ._errors import OLD_NODES, OUTAGES, DoozerError, Unavailable
 from ._nodes import Nodes
-from ._reports import Reporter, Reporting
+from ._reports import Outbox, Reporter, Reporting, entry_for
 from ._request import NEW_RULES, UNTIL, WATCHES, Query
 from ._resumer import Resumer
 from ._runtime import Flag, Job, Runtime
 from ._stream import Event, Stream
 from ._survey import try_to_spawn
-from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, GATHER_TIME, LINGER_TIME, PLACE_TIME, UNSHARED_TIME
+from ._timeouts import BATCH_TIME, BEAT, BUSY_TIME, GATHER_TIME, PLACE_TIME, UNSHARED_TIME
 
 log = logging.getLogger(__package__)
 
@@ -47,7 +47,7 @@ class Subscription(ABC):
     """A watch in a shared stream. The stream's background job calls the abstract methods, so they must not block."""
 
     reporter: Reporter | None = None  # set if the watch feeds a mirror
-    needs_unlisting = False  # true if the stream has to reopen after the watch has left, so that the node no longer lists it
+    is_listed = False  # true if nodes list the watch among the watchers of its files; false for the library's own watches
 
     def __init__(self, glob: str, after: str, seen: int, rules: Query) -> None:
         """rules is the result of query_of_rules, or empty for the watch of a single file."""
@@ -79,11 +79,11 @@ class Subscription(ABC):
     def take_end(self, event: Event | None) -> None:
         """Learn that the stream no longer carries this watch. If the node has ended the watch, event has its reason."""
 
-    def leave(self) -> None:
-        """Remove this watch from its stream. Any thread can call this, and so can the garbage collector."""
+    def leave(self, is_garbage: bool = False) -> None:
+        """Remove this watch from its stream. Any thread can call this, and with is_garbage so can the garbage collector."""
         # At interpreter exit, the stream's thread may have been stopped while it held a lock.
         if self.stream is not None and not sys.is_finalizing():
-            self.stream.remove(self)
+            self.stream.remove(self, is_garbage)
 
 
 class Sharing:
@@ -195,7 +195,9 @@ class SharedStream(Resumer):
         # The watches in the request that opened the current stream; an event names its watch by an index into this list.
         self._listed: list[Subscription] = []
         self._is_stale = False  # true if _listed is out of date, so that the stream has to reopen
-        self._stale_at = inf  # when the stream becomes stale, because its node lists a watch that has ended
+        # The outbox of the latest stream, with the index of each watch that its node lists.
+        self._route: tuple[Outbox | None, dict[Subscription, int]] = None, {}
+        self._owes_ends = False  # true if the job has to look for watches whose end is not reported yet
         self.gathered = Flag(sharing.runtime)  # set when the stream no longer waits for further watches before it opens
         if time.monotonic() >= sharing.gather_until:
             self.gathered.set()
@@ -240,26 +242,31 @@ class SharedStream(Resumer):
             stream.stop()  # Wake the job, so that it reopens the stream. In the other cases, it notices the new watch by its next event.
         return True
 
-    def remove(self, subscription: Subscription) -> None:
-        """Remove a watch. Until the stream reopens, the node keeps sending its events, and lists it among the watchers of its files.
+    def remove(self, subscription: Subscription, is_garbage: bool = False) -> None:
+        """Remove a watch. The node keeps sending its events until the stream reopens, because a removal alone is not worth a handshake.
 
-        A mirror would seem to be behind, or to reject its files, so the stream reopens at its next event. A program's plain watch can wait
-        for another reason to reopen, up to LINGER_TIME. The library's own watches are not worth a handshake.
+        A report makes the node stop listing the watch. The garbage collector can interrupt any code, so it leaves that report to the job.
         """
         if not self.is_at_home:  # Do not take the lock: a fork may have ended the thread that held it.
             subscription.stream = None
             return
         with self._lock:
-            if subscription in self.subscriptions:
-                self.subscriptions.pop(subscription, None)
-                if subscription.needs_unlisting:
-                    self._stale_at = min(self._stale_at, time.monotonic() + (0 if subscription.reporter else LINGER_TIME))
+            self.subscriptions.pop(subscription, None)
             is_last = not self.subscriptions and not self.is_over
             self.is_over |= is_last
         if is_last:
             self._interrupt()
             if self.job is not None:
                 self.job.cancel()
+        elif is_garbage:
+            self._owes_ends = True
+        elif not self.is_over:
+            self._report_end(subscription)
+
+    def _report_end(self, subscription: Subscription) -> None:
+        outbox, indexes = self._route
+        if outbox is not None and subscription in indexes:
+            outbox.end_watch(indexes[subscription])
 
     def reopen_soon(self) -> None:
         """Make the stream reopen at its next event, without the watches that have left."""
@@ -332,8 +339,13 @@ class SharedStream(Resumer):
         stream = self._stream or await self._open()
         if stream is None:
             return
+        if self._owes_ends:
+            self._owes_ends = False
+            for subscription in self._listed:
+                if subscription not in self.subscriptions:
+                    self._report_end(subscription)
         left = self._batch_left  # Read the time before _is_stale. Then either this job or add closes the stream for a new watch.
-        if (self._is_stale or self._stale_at <= time.monotonic()) and left <= 0 and self._may_reopen(stream):
+        if self._is_stale and left <= 0 and self._may_reopen(stream):
             self._drop()
             return
         event = await self._receive(stream, left if left > 0 else inf)
@@ -357,15 +369,15 @@ class SharedStream(Resumer):
     async def _open(self) -> Stream | None:
         """Open the stream. If all nodes are too old for some watches, return None: those wait alone, so that they delay no other watch."""
         await self._await_resume()
-        self._is_stale, self._stale_at, self._waste = False, inf, 0
+        self._is_stale, self._waste = False, 0
         self._listed = list(self.subscriptions)
         for subscription in self._listed:
             subscription.take_gap()
         body = json.dumps({"watches": [subscription.spec for subscription in self._listed]}).encode()
         timeout = max(self._timeout, self._nodes.round_time)
         demanding = [subscription for subscription in self._listed if subscription.needs_new_node]
-        reporting, reporters = self._sharing.reporting, [subscription.reporter for subscription in self._listed]
-        query, headers = NEW_RULES if demanding else {}, {"Content-Type": "application/json", **reporting.headers_for(reporters)}
+        reporting, entries = self._sharing.reporting, (entry_for(watch.reporter, watch.is_listed) for watch in self._listed)
+        query, headers = NEW_RULES if demanding else {}, {"Content-Type": "application/json", **reporting.headers_for(entries)}
         try:
             stream = await self._nodes.open(WATCHES, query, headers, timeout, BEAT, self._attempts, body)
         except Unavailable as why:
@@ -375,7 +387,9 @@ class SharedStream(Resumer):
                 self._evict(subscription, None)
             return None
         self._waits, self._sharing.has_worked = False, True
-        reporting.attach(stream, reporters)
+        outbox = reporting.attach(stream, [watch.reporter for watch in self._listed])
+        self._route = outbox, {watch: index for index, watch in enumerate(self._listed) if watch.is_listed}
+        self._owes_ends = True  # A watch may have left during the request.
         return self._adopt(stream)
 
     def _readable_glob(self) -> str:
@@ -391,7 +405,6 @@ class SharedStream(Resumer):
         elif event.get("event") == "end":
             if json.loads(event["data"]).get("reason") == "NODE_FULL":
                 self._sharing.note_refusal()
-            subscription.needs_unlisting = False
             self._evict(subscription, event)
         elif event.get("event") == "ask":
             if subscription.reporter is not None:

@@ -135,8 +135,6 @@ ACCEPT_TIME = 1.0
 BUSY_TIME = 3.0
 # A new watch with a stream of its own counts against _sharing.MAX_ALONE for this long, or until it is closed.
 PLACE_TIME = 5.0
-# After a program has closed a plain watch, the shared stream reopens without it within about this time. Until then, nodes list the watch.
-LINGER_TIME = 10.0
 # After a node or a proxy has refused a shared stream, watches use streams of their own for this long.
 UNSHARED_TIME = 60.0
 # The shortest and the longest pause before a registration reopens the watch of its file, so that renewals and mirrors reconnect first.
@@ -148,6 +146,8 @@ RECONNECT_PAUSE = 2.0, 10.0
 REPORT_DELAY = 0.002
 # A mirror that has not reached an ask says so after this time. Most checks end sooner, and then one report is enough.
 BEHIND_DELAY = 0.1
+# The report of a watch's end waits this long, so that a program that closes all its watches sends none.
+END_DELAY = 0.1
 # The least time between two rejections that a mirror reports unasked.
 UNASKED_PAUSE = 1.0
 # The time for each step of a request with reports: the dial, the handshake and the answer.

@@ -16,7 +16,7 @@ from ._attempts import Backoff
 from ._client import BaseClient
 from ._errors import OLD_NODES, OUTAGES, Denied, DoozerError, TooLate
 from ._inbox import Delivery, Inbox
-from ._reports import Reporter
+from ._reports import Reporter, entry_for
 from ._request import CHECK, UNTIL, name_user, query_of_rules
 from ._resumer import Resumer
 from ._stream import Change, Event, Stream, change_in, final_error_in
@@ -50,7 +50,7 @@ class BaseWatch(Resumer):
         self._seen = seen or client._seen_changes.before(rev)
         self._is_copy, self._rules = copy is not None, query_of_rules(glob)
         self._reporter: Reporter | None = None  # set if the watch feeds a mirror
-        self._is_of_program = True  # false for the library's own watches
+        self._is_listed = True  # false for the library's own watches, which nodes leave out of their watchers
         self._inbox: Inbox | None = None
         self._shares = True  # without a stream or an inbox, it tries the shared stream next
         self._may_be_short = False  # the program itself reads it
@@ -205,7 +205,7 @@ class BaseWatch(Resumer):
 
     def _subscribe(self, spare: Stream | None) -> Inbox:
         inbox = Inbox(self._runtime, self._client._budget, self._glob, self._last, self._seen, self._rules, self._is_copy)
-        inbox.reporter, inbox.needs_unlisting = self._reporter, self._is_of_program
+        inbox.reporter, inbox.is_listed = self._reporter, self._is_listed
         if spare is not None:
             inbox.keep_spare(spare)
         self._inbox, self._is_level, self._attempts.in_background = inbox, False, True
@@ -227,7 +227,8 @@ class BaseWatch(Resumer):
     async def _request(self, timeout: float, only_check: bool) -> Stream:
         query = {"glob": self._glob, "rev": None if self._last else self._rev, **self._rules}
         headers = {"Last-Event-ID": self._last, "Doozer-Seen": str(self._seen), "Doozer-Until": UNTIL, CHECK: "1" if only_check else ""}
-        headers |= self._sharing.reporting.headers_for([self._reporter])
+        if entry := entry_for(self._reporter, self._is_listed):
+            headers |= self._sharing.reporting.headers_for([entry])
         self._attempts.queue_time = QUEUE_TIME if only_check else 0
         return await self._nodes.open("/v1/watch", query, {name: text for name, text in headers.items() if text}, timeout, BEAT, self._attempts)
 
@@ -379,14 +380,14 @@ class BaseWatch(Resumer):
         if hasattr(self, "_inbox"):  # otherwise an argument was wrong
             self._sharing.places.pop(self._attempts, None)
             if self._inbox is not None:  # the program has not closed the watch
-                self._inbox.leave()
+                self._inbox.leave(is_garbage=True)
                 self._inbox.close_spare()
 
 
 def watch_file(client: BaseClient, path: str, after: int) -> BaseWatch:
     """Return a watch of one file after a revision. It also works at nodes of 1.11.0. It sends no request until it is read."""
     watch = BaseWatch(client, path, after + 1)
-    watch._last, watch._rules, watch._is_of_program = str(after), {}, False
+    watch._last, watch._rules, watch._is_listed = str(after), {}, False
     return watch
 
 

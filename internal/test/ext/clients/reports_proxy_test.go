@@ -37,7 +37,12 @@ type reportProxy struct {
 // reportBatch is the body of a request with reports.
 type reportBatch struct {
 	Stream  string
-	Reports []struct{ Rejection string }
+	Reports []sentReport
+}
+
+type sentReport struct {
+	Rejection string
+	Ended     bool
 }
 
 func startReportProxy(t *testing.T, forbidsSharing bool, urls ...string) *reportProxy {

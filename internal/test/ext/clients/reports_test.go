@@ -77,7 +77,7 @@ func TestMirrorsReportAtOldNodes(t *testing.T) {
 }
 
 // reportingProgram runs tests/reports.py or tests/reports.mjs. It has three mirrors of dir/conf/*, of which one has a
-// check and a saved copy. It also discovers dir/www, and has a plain watch of dir/plain/*.
+// check and a saved copy. It also registers in dir/www, discovers that, and has a plain watch of dir/plain/*.
 type reportingProgram struct {
 	*testcluster.Process
 	command    []string
@@ -311,11 +311,20 @@ func (p *reportingProgram) checkSlowCheck(t *testing.T) {
 	assert.Equal(t, rev, p.awaitCounts(t, "/conf/port", watchers.Counts{Current: 3}).Rev)
 }
 
-// Nodes stop listing a closed mirror and a closed watch, although their shared stream continues.
+// Nodes stop listing a closed mirror and a closed watch, although their shared stream continues. The mirror's end
+// arrives unasked.
 func (p *reportingProgram) checkClose(t *testing.T) {
 	p.do(t, "close")
+	p.await(t, "a mirror is unlisted", func() bool { return p.look(t, "/conf&ask=0").Counts.Mirrors() == 2 })
 	p.awaitCounts(t, "/conf/port", watchers.Counts{Current: 2})
 	p.awaitCounts(t, "/plain", watchers.Counts{})
+	hasEnd := func(b reportBatch) bool { return slices.Contains(b.Reports, sentReport{Ended: true}) }
+	if !p.proxy.forbidsSharing { // The stream does not reopen for that.
+		p.await(t, "an end is reported", func() bool {
+			_, accepted := p.proxy.reports()
+			return slices.ContainsFunc(accepted, hasEnd)
+		})
+	}
 }
 
 // The mirror of a forked process counts separately.

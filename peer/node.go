@@ -59,6 +59,7 @@ type node struct {
 	savedAt      atomic.Int64         // about when the journal last reported a write
 	lease        atomic.Int64         // when the read lease ends, as of the latest turn
 	hasRead      atomic.Bool          // reads were answered with a read lease since the last tick
+	left         leftNodes            // the nodes whose clients may be between two nodes
 	reports      reportQueues         // the reports of mirrors on their way to other nodes
 	sick         atomic.Bool          // Clients should prefer other nodes: see noteSickness.
 	remoteErrors handshake.LimitedLog // logs errors that other programs cause, up to a rate

@@ -315,6 +315,7 @@ func (in *instance) tasks() []func(context.Context) {
 		n.onceServing(keeper.CleanUp),
 		n.onceServing(keeper.TidyLeases),
 		n.onceServing(in.balanceClients),
+		n.followLeavingNodes,
 		n.onceServing(n.recordUsers),
 		n.onceServing(n.endMemberships),
 

@@ -50,7 +50,7 @@ func (n *node) Watchers(request context.Context, q *proto.WatchersQuery) *proto.
 	for _, part := range parts {
 		list.Watchers, list.Silent = append(list.Watchers, part.Watchers...), append(list.Silent, part.Silent...)
 	}
-	list.Watchers = watchers.Merge(list.Watchers)
+	list.Watchers, list.Silent = watchers.Merge(list.Watchers), append(list.Silent, n.left.silent()...)
 	slices.SortFunc(list.Silent, func(a, b *proto.SilentNode) int { return strings.Compare(a.Addr, b.Addr) })
 	return list
 }

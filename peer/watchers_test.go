@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -69,6 +70,27 @@ func TestCancelledListEndsAtTheOtherNodes(t *testing.T) {
 		wakes := watch.wakes.Load()
 		time.Sleep(time.Second)
 		assert.T(t, wakes > 0 && wakes == watch.wakes.Load(), wakes, watch.wakes.Load())
+	})
+}
+
+// A node deletes its registration before it sends its clients away. The list names it for as long as that may take.
+func TestWatchersNameANodeThatHasJustLeft(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		nodes := cluster(t, 3, func(attach ...string) Config {
+			cfg := testConfig(attach...)
+			cfg.Drain = 10 * time.Second
+			return cfg
+		})
+		silent := func() []*proto.SilentNode {
+			return nodes[0].node.Watchers(t.Context(), &proto.WatchersQuery{Paths: []string{"/app"}, Rev: 1}).Silent
+		}
+		assert.Equal(t, 0, len(silent()))
+		nodes[2].stop()
+		poll.Until(t, "the node is named as one that has left", func() bool {
+			list := silent()
+			return len(list) == 1 && list[0].Addr == nodes[2].Addr && strings.Contains(list[0].Error, "just left")
+		})
+		poll.Until(t, "the list is complete", func() bool { return len(silent()) == 0 })
 	})
 }
 

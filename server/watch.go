@@ -219,7 +219,7 @@ func (w *watchStream) open() error {
 
 // cleanUp implements streamTask. It ends the watch, whose last changes may be unsent.
 func (w *watchStream) cleanUp() {
-	w.follower.Remove()
+	w.follower.RemoveAt(w.cfg.Store.View().Applied())
 	if w.watch == nil {
 		return
 	}

@@ -78,10 +78,11 @@ func (rq *request) addFollowers(specs []watchSpec) (entries []*followers.Entry, 
 		token = registry.AddStream(rq.cfg.Node.ID(), f.User, entries)
 		rq.w.Header().Set(streamHeader, token)
 	}
+	st := rq.cfg.Store // The stream can outlast the request.
 	return entries, func() {
 		registry.RemoveStream(token)
 		for _, e := range entries {
-			e.Remove()
+			e.RemoveAt(st.View().Applied())
 		}
 	}, nil
 }

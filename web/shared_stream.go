@@ -230,7 +230,7 @@ func (w *sharedWatch) run(ctx context.Context, endStream func(error)) {
 
 func (w *sharedWatch) follow(ctx context.Context) error {
 	st := w.stream
-	defer w.follower.Remove()
+	defer func() { w.follower.RemoveAt(st.cfg.Store.View().Applied()) }()
 	if w.index > 0 { // The first watch uses the request's own share of the limit on watches.
 		if err := st.limits.AdmitSharedWatch(st.memory); err != nil {
 			return err

@@ -250,7 +250,8 @@ func (rq *request) awaitChange(rev int64, until time.Time, glob string) bool {
 		return ctx.Err() == nil // The history no longer reaches back to rev, so the caller must look again.
 	}
 	defer w.Close()
-	defer rq.addLongPoll(g).Remove()
+	listed := rq.addLongPoll(g)
+	defer func() { listed.RemoveAt(rq.cfg.Store.View().Applied()) }()
 
 	for ctx.Err() == nil && rq.serving.Err() == nil {
 		if changes, err := w.Next(nil, 1); len(changes) > 0 || err != nil {

@@ -108,8 +108,13 @@ func TestLongPollIsListedAsAPlainWatch(t *testing.T) {
 	s, url := start(t, configOf(w.Store))
 	send(t, url, fmt.Sprintf("GET /v1/files/c/a?newer=%d&wait=50 HTTP/1.1\r\nHost: localhost\r\n\r\n", rev))
 	poll.Until(t, "the request waits", func() bool { return listWatchers(t, url, "path=/c").Counts.Plain == 1 })
-	w.set("/c/a", "2")
+	rev = w.set("/c/a", "2")
 	poll.Until(t, "the request has ended", func() bool { return s.limits.Followers.Len() == 0 })
+
+	// The wait for that change still names it, and the wait for the next one does not.
+	const query = "path=/c&wait=30&since_ms=60000&rev="
+	assert.Equal(t, watchers.Unconfirmed, listWatchers(t, url, fmt.Sprint(query, rev)).Outcome)
+	assert.Equal(t, watchers.Nobody, listWatchers(t, url, fmt.Sprint(query, w.set("/c/a", "3"))).Outcome)
 }
 
 func TestInvalidQueriesAndReportsNameTheirCause(t *testing.T) {

@@ -75,6 +75,7 @@ func (r *Registry) Look(ctx context.Context, st *store.Store, q *proto.WatchersQ
 		}
 		rows = append(rows, row)
 	}
+	rows = append(rows, r.endedPlainRows(leftAfter, q.Rev, follows, rows)...)
 	for _, d := range left {
 		if follows(&d.follower) {
 			rows = append(rows, d.row(now))

@@ -237,6 +237,24 @@ func TestLookMatchesNoGlobsAfterItsCallerHasLeft(t *testing.T) {
 	assert.Equal(t, []any{0, context.Canceled}, []any{len(rows), err})
 }
 
+func TestWaitThatAChangeHasEndedIsListedOnce(t *testing.T) {
+	w := newWorld(t)
+	wait := func(program string) *Entry {
+		e := new(Entry)
+		w.Add(e, Follower{Program: program, Glob: store.MustCompileGlob("/a")}, nil)
+		return e
+	}
+	wait("earlier").RemoveAt(w.set("/a", "1"))
+	rev := w.set("/a", "2")
+	for _, program := range []string{"ended", "ended", "waits again"} {
+		wait(program).RemoveAt(rev)
+	}
+	wait("waits again")
+	rows := w.look(rev, time.Hour, "/a")
+	assert.Equal(t, []any{2, "waits again", "ended"}, []any{len(rows), rows[0].Program, rows[1].Program})
+	assert.Equal(t, 1, len(w.look(rev, 0, "/a")))
+}
+
 func TestRejectionIsCountedAndCharged(t *testing.T) {
 	w, account := newWorld(t), &purse{most: proto.MaxRejection}
 	rev := w.set("/a", "")

@@ -54,12 +54,13 @@ type Entry struct {
 
 // Registry has the watches of a node. The zero value is ready, and any goroutine may use it.
 type Registry struct {
-	mu        sync.Mutex // no other mutex is taken while it is held
-	root      Entry      // the head of the circular list of entries
-	count     int
-	rejecting map[string]int     // the number of rejecting mirrors for each glob
-	streams   map[string]*stream // the HTTP streams that take reports, by their tokens
-	departed  departures
+	mu         sync.Mutex // no other mutex is taken while it is held
+	root       Entry      // the head of the circular list of entries
+	count      int
+	rejecting  map[string]int     // the number of rejecting mirrors for each glob
+	streams    map[string]*stream // the HTTP streams that take reports, by their tokens
+	departed   departures         // the mirrors that have left
+	endedPlain departures         // the plain watches that have ended
 }
 
 // Add lists a watch until e.Remove. The account pays for the message of a rejection.
@@ -81,7 +82,11 @@ func (r *Registry) Add(e *Entry, f Follower, account Account) {
 }
 
 // Remove ends the entry. The registry remembers a mirror for some minutes. Further calls do nothing.
-func (e *Entry) Remove() {
+func (e *Entry) Remove() { e.RemoveAt(0) }
+
+// RemoveAt is Remove for a watch that ends while the node has applied a revision. The registry also remembers a
+// plain watch then, because a change ends each WAIT and each long poll that it concerns.
+func (e *Entry) RemoveAt(applied int64) {
 	if e == nil || e.registry == nil {
 		return
 	}
@@ -95,9 +100,12 @@ func (e *Entry) Remove() {
 	defer r.mu.Unlock()
 	if last != nil {
 		last.ended = time.Now() // under mu, so that the queue is in the order of this time
-		r.departed.add(last)
+		r.departed.add(last, departureBytes)
 	}
 	if e.next != nil {
+		if e.mirror == nil && applied > 0 {
+			r.endedPlain.add(&departure{follower: e.follower, ended: time.Now(), rev: applied}, plainDepartureBytes)
+		}
 		e.prev.next, e.next.prev = e.next, e.prev
 		e.prev, e.next = nil, nil
 		r.count--
@@ -173,58 +181,4 @@ func cutText(text string, limit int) string {
 		}
 	}
 	return strings.Clone(strings.ToValidUTF8(text[:limit], ""))
-}
-
-// departure is a mirror whose watch has ended.
-type departure struct {
-	follower     Follower
-	began, ended time.Time
-	rev          int64  // the revision that the mirror has reported last
-	rejection    string // the message of that report
-}
-
-const (
-	// A program can crash on a change before anybody looks. So the registry keeps each departure for departureTime,
-	// in at most departureBytes.
-	departureTime  = 5 * time.Minute
-	departureBytes = 8 << 20
-
-	departureOverhead = 300 // the bytes of a departure without its texts and its glob
-)
-
-func (d *departure) size() int {
-	f := &d.follower
-	return departureOverhead + len(f.Program) + len(f.Mirror) + f.Glob.Size() + len(d.rejection)
-}
-
-// departures is a queue of the latest departures, the oldest first.
-type departures struct {
-	queue  []*departure
-	bytes  int
-	lostAt time.Time // the end of the latest departure that was dropped for lack of room
-}
-
-func (q *departures) add(d *departure) {
-	q.queue, q.bytes = append(q.queue, d), q.bytes+d.size()
-	for {
-		oldest := q.queue[0]
-		if d.ended.Sub(oldest.ended) < departureTime {
-			if q.bytes <= departureBytes {
-				return
-			}
-			q.lostAt = oldest.ended
-		}
-		q.queue[0], q.queue, q.bytes = nil, q.queue[1:], q.bytes-oldest.size()
-	}
-}
-
-// after returns the departures after a time, and whether it has kept all of them.
-func (q *departures) after(t time.Time) (list []*departure, isComplete bool) {
-	for _, d := range slices.Backward(q.queue) {
-		if !d.ended.After(t) {
-			break
-		}
-		list = append(list, d)
-	}
-	return list, !q.lostAt.After(t)
 }

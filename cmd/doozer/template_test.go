@@ -22,21 +22,22 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// templateRun is "doozer template" of the number in /c/v, after a 9 also of /c/w, and after a 66 of $PASSWORD. It has
-// one node, and runs in virtual time, which stands still during a hook.
+// templateRun is "doozer template" of the number in /c/v, after a 9 also of /c/w, and after a 66 or a 131 of
+// $PASSWORD. It has one node, and runs in virtual time, which stands still during a hook.
 type templateRun struct {
 	t      *testing.T
 	writer *client.Client
 }
 
 // eachTemplate runs a test with and without -saved. /c/v begins with the value first. The reload adds the text to
-// the file "reloads", unless there is a file "down". The check refuses the text 13.
+// the file "reloads", unless there is a file "down". The check refuses, and quotes, a text that begins with 13.
 func eachTemplate(t *testing.T, first string, flags []string, test func(*testing.T, *templateRun)) {
 	for name, saving := range map[string][]string{"plain": nil, "saved": {"-saved", "copy", "-glob", "/c/**"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			assert.Equal(t, nil, os.WriteFile("tmpl", []byte(`{{int (getv "/c/v")}}{{if eq (getv "/c/v") "9"}}{{getv "/c/w"}}{{end}}`+
-				`{{if eq (getv "/c/v") "66"}}{{int (env "PASSWORD")}}{{end}}`+"\n"), 0o600))
+				`{{if eq (getv "/c/v") "66"}}{{int (env "PASSWORD")}}{{end}}`+
+				`{{if eq (getv "/c/v") "131"}}{{env "PASSWORD"}}{{end}}`+"\n"), 0o600))
 			inVirtualTime(t, func(t *testing.T) {
 				addr := memcluster.StartNode(t, peer.Config{Addr: virtualAddr}).Addr
 				writer, err := client.Config{DialContext: virtual.Dialer(t)}.Dial(t.Context(), addr)
@@ -53,8 +54,8 @@ func eachTemplate(t *testing.T, first string, flags []string, test func(*testing
 				inv.Life, inv.Dial = life, virtual.Dialer(t)
 				running.Go(func() {
 					runArgs(inv, slices.Concat([]string{"-a", addr, "template"}, flags, saving, []string{
-						"-check", `read v <$DOOZER_FILE; test $v != 13`,
-						"-reload", `test ! -e down && read v <out && echo $v >>reloads`, "tmpl", "out",
+						"-check", `read v <$DOOZER_FILE; case $v in 13*) echo "$DOOZER_FILE: $v is unlucky" >&2; exit 1; esac`,
+						"-reload", `if test -e down; then echo no server; exit 1; fi; read v <out; echo $v >>reloads`, "tmpl", "out",
 					}))
 				})
 				time.Sleep(100 * time.Millisecond)
@@ -123,14 +124,14 @@ func TestTemplateConfirmsAfterItsReload(t *testing.T) {
 		r.expect(r.set("/c/v", "3"), proto.Watcher_CURRENT, "")
 
 		time.Sleep(5 * time.Second)
-		r.expect(r.set("/c/v", "13"), proto.Watcher_REJECTED, "-check failed: exit status 1")
+		r.expect(r.set("/c/v", "13"), proto.Watcher_REJECTED, "-check failed: exit status 1: out: 13 is unlucky")
 		r.expect(r.set("/c/v", "3"), proto.Watcher_CURRENT, "") // an undo does not wait
 		assert.Equal(t, "1 2 3", r.reloads())
 
 		time.Sleep(5 * time.Second)
 		assert.Equal(t, nil, os.WriteFile("down", nil, 0o600))
 		failed := r.set("/c/v", "4")
-		r.expect(failed, proto.Watcher_REJECTED, "-reload failed: exit status 1")
+		r.expect(failed, proto.Watcher_REJECTED, "-reload failed: exit status 1: no server")
 		assert.Equal(t, nil, os.Remove("down"))
 		time.Sleep(2 * time.Second)
 		r.expect(failed, proto.Watcher_CURRENT, "")
@@ -144,6 +145,10 @@ func TestTemplateKeepsItsEnvironmentOutOfARejection(t *testing.T) {
 		w := r.expect(r.set("/c/v", "66"), proto.Watcher_REJECTED, "template: tmpl:1:")
 		assert.T(t, !strings.Contains(w.Message, "hunter2"), w.Message)
 		r.expect(r.set("/c/v", "x"), proto.Watcher_REJECTED, "error calling int")
+
+		time.Sleep(5 * time.Second)
+		w = r.expect(r.set("/c/v", "131"), proto.Watcher_REJECTED, "-check failed: exit status 1; the template reads")
+		assert.T(t, !strings.Contains(w.Message, "hunter2"), w.Message)
 	})
 }
 

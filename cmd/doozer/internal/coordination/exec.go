@@ -43,7 +43,8 @@ the command after each change. <dir>/db/host becomes DB_HOST.
 - -spread staggers the restarts of many instances. Choose a time much longer
   than a restart.
 - "doozer watchers" and -wait count a change when the command has started with
-  it. They show invalid files and a failed start as a rejection.
+  it. They show invalid files and a failed start as a rejection, with the end
+  of the output of a failed -check.
 - PATH, LD_*, DYLD_* and DOOZER_* are never set from files. Other variables can
   also influence the command, so restrict writes to the directory.
 ` + savedHelp + `- See also "doozer help commands".
@@ -121,10 +122,11 @@ func (x *execution) newAccept() func(context.Context, *client.View) error {
 		if isRetry := !isCopy && errors.As(verdict, new(checkError)); hasVerdict && !differs && !isRetry {
 			return verdict
 		}
-		_, verdict = x.checkedEnviron(ctx, files)
-		if verdict != nil && hasPassed { // before the first valid state, the mirror reports the error
-			x.reportKept(ctx, verdict)
+		_, err := x.checkedEnviron(ctx, files)
+		if err != nil && hasPassed { // before the first valid state, the mirror reports the error
+			x.reportKept(ctx, err)
 		}
+		verdict = withOutput(err)
 		hasVerdict, hasPassed = ctx.Err() == nil, hasPassed || verdict == nil
 		return verdict
 	}
@@ -147,7 +149,10 @@ func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (en
 
 	hook := subcmd.Hook{Flag: "-check", Limit: x.checkTimeout}
 	err = x.checks.forEach(func(i int) error {
-		return x.inv.RunHook(ctx, hook, func(ctx context.Context) error { return x.runCheck(ctx, x.checks[i].value, env) })
+		var output hookOutput
+		return output.attachTo(x.inv.RunHook(ctx, hook, func(ctx context.Context) error {
+			return x.runCheck(ctx, x.checks[i].value, env, &output)
+		}))
 	})
 	if err != nil {
 		return env, checkError{err}
@@ -155,12 +160,12 @@ func (x *execution) checkedEnviron(ctx context.Context, files *render.Files) (en
 	return env, nil
 }
 
-// runCheck runs the command of -check in an environment.
-func (x *execution) runCheck(ctx context.Context, command string, env environment) error {
+// runCheck runs the command of -check in an environment, and records its output.
+func (x *execution) runCheck(ctx context.Context, command string, env environment, output *hookOutput) error {
 	cmd := x.inv.NewCommand(ctx, []string{"sh", "-c", command}, env.vars)
 	cmd.Stdout, cmd.Stderr = x.inv.Errs, x.inv.Errs // standard output belongs to the command
 	cmd.WaitDelay = time.Second                     // do not wait long for leftover processes that keep the output open
-	err := x.inv.Runner.RunCheck(cmd)
+	err := output.runRecorded(x.inv.Runner, cmd, func() error { return x.inv.Runner.RunCheck(cmd) })
 	switch {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
 		return nil
@@ -311,7 +316,7 @@ func (x *execution) awaitValid(ctx, waiting context.Context) (environment, error
 		if err == nil {
 			return next, nil
 		}
-		x.live.State().Settle(ctx, err)
+		x.live.State().Settle(ctx, withOutput(err))
 		x.reportKept(ctx, err)
 	}
 	return environment{}, waiting.Err()

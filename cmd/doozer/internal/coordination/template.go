@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -114,10 +115,13 @@ For example:
   none has come for -quiet-period, so a burst causes few reloads. -spread
   staggers the reloads of many machines.
 - "doozer watchers" and -wait count a change when -reload has succeeded. They
-  show a failed step as a rejection.
+  show a failed step as a rejection, with the end of its output, unless the
+  template has read the environment.
 - A failed -check, write or -reload is repeated, with pauses that grow from 1 s
-  to a minute. With -once, doozer exits with the step's status. A new run does
-  not repeat a failed -reload.
+  to a minute. With -once, doozer exits with the step's status.
+- The empty file .NAME.reload-due lies next to the file until -reload has
+  succeeded, so a new run repeats a failed or interrupted -reload. In a
+  read-only directory, only the running doozer knows that a reload is due.
 - Changes wait for -check and -reload. A step that reaches its timeout is
   stopped, and fails with status 124.
 - If another user reads the file, set -mode 644 or 640.
@@ -138,7 +142,8 @@ type rendering struct {
 	reloadTimeout time.Duration
 	mode          cli.FileMode
 	live          *render.Files
-	owed          bool // the file was replaced, and reload has not succeeded since
+	due           dueReload
+	hasReadEnv    bool // a text so far can contain a variable of the environment
 
 	pace    pacer
 	written *[]byte // the latest text in the output, or nil
@@ -296,7 +301,7 @@ func (r *rendering) noteText(text []byte) {
 func isSameText(old *[]byte, text []byte) bool { return old != nil && bytes.Equal(*old, text) }
 
 // applyText replaces the file and runs -reload if the text has changed, and settles the state that yields the text.
-// It also repeats a -reload that has failed earlier. If the text has to wait, applyText only returns the time left.
+// It also repeats a -reload that is still due. If the text has to wait, applyText only returns the time left.
 func (r *rendering) applyText(
 	ctx context.Context, text []byte, state *render.State, steps writeSteps,
 ) (left time.Duration, err error) {
@@ -306,11 +311,20 @@ func (r *rendering) applyText(
 	r.tried = &text
 	if err = r.writeText(ctx, text, steps); err == nil {
 		r.written = &text
-		err = r.reloadIfOwed(ctx)
+		err = r.reloadIfDue(ctx)
 	}
 	r.pace.noteApplied()
-	state.Settle(ctx, err)
+	state.Settle(ctx, r.stepForOthers(err))
 	return 0, err
+}
+
+// stepForOthers returns the error of a step after the rendering, or nil, in the form that other users may see. A hook
+// can quote the new text or an earlier one, so its output stays out once the template has read a variable.
+func (r *rendering) stepForOthers(err error) error {
+	if r.hasReadEnv && errors.As(err, new(hookError)) {
+		return fmt.Errorf("%w; the template reads the environment, so only its own log has the output", err)
+	}
+	return withOutput(err)
 }
 
 // writeSteps says what writeText does with a text that has changed.
@@ -331,7 +345,9 @@ func (r *rendering) writeText(ctx context.Context, text []byte, steps writeSteps
 	if err != nil {
 		return err
 	}
-	r.target = name
+	if r.target = name; r.reload != "" {
+		r.due.useOutput(name)
+	}
 
 	old, err := os.ReadFile(name)
 	if err == nil && bytes.Equal(old, text) {
@@ -353,6 +369,7 @@ func (r *rendering) printText(text []byte) error {
 // not read some files.
 func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	text, err := r.template.Execute(func() error { return r.source.load(ctx, r.live) })
+	r.hasReadEnv = r.hasReadEnv || r.live.HasReadEnv()
 	if err != nil && !errors.As(err, new(validate.Error)) {
 		return nil, err
 	}
@@ -371,13 +388,19 @@ func (r *rendering) renderText(ctx context.Context) ([]byte, error) {
 	return text, err
 }
 
-func (r *rendering) reloadIfOwed(ctx context.Context) error {
-	if !r.owed {
+// reloadIfDue runs -reload if the output was replaced since its last success, in this run or an earlier one.
+func (r *rendering) reloadIfDue(ctx context.Context) error {
+	if !r.due.isDue {
 		return nil
 	}
 	err := r.runShell(ctx, subcmd.Hook{Flag: "-reload", Limit: r.reloadTimeout}, r.reload, r.target)
-	r.owed = err != nil
-	return err
+	if err != nil || ctx.Err() != nil { // a command that was asked to stop can exit with 0
+		return err
+	}
+	if err := r.due.clear(); err != nil {
+		r.inv.Report("%s; the next start runs -reload again", cli.OneLine(err))
+	}
+	return nil
 }
 
 // errOnlyChecked keeps localfile.Replace from replacing the file with a text that has passed its check.
@@ -389,19 +412,32 @@ var errOnlyChecked = errors.New("the text was only checked")
 func (r *rendering) replaceTarget(ctx context.Context, name string, text []byte, steps writeSteps) error {
 	_, err := os.Stat(name)
 	first := errors.Is(err, fs.ErrNotExist)
+	wasDue := r.due.isDue
 	var check func(staged string) error
 	switch {
 	case steps == onlyCheck:
 		check = func(staged string) error { return cmp.Or(r.runChecks(ctx, staged), errOnlyChecked) }
 	case steps == checkAndWrite && len(r.checks) > 0:
-		check = func(staged string) error { return r.runChecks(ctx, staged) }
+		check = func(staged string) error {
+			err := r.runChecks(ctx, staged)
+			if err == nil {
+				r.due.set()
+			}
+			return err
+		}
+	default:
+		r.due.set()
 	}
 	if err = localfile.Replace(name, r.mode, text, check); errors.Is(err, errOnlyChecked) {
 		return nil
 	} else if err != nil {
+		// A write can also fail after the text is in place.
+		if now, unread := os.ReadFile(name); !wasDue && (unread != nil || !bytes.Equal(now, text)) {
+			return errors.Join(err, r.due.clear())
+		}
 		return err
 	}
-	if r.owed = true; first && r.mode.Asked == 0 {
+	if first && r.mode.Asked == 0 {
 		r.inv.Report("%s is new, and only you can read it; -mode 644 lets others read it", r.name)
 	}
 	return nil
@@ -417,15 +453,19 @@ func (r *rendering) runChecks(ctx context.Context, file string) error {
 }
 
 // runShell runs a command in a shell, unless it is empty. The error names the flag and not the command, which can
-// contain a secret: other users see the error in "doozer watchers".
+// contain a secret: other users see the error in "doozer watchers". In the output that it carries, the output file
+// stands for the staged file, whose random name would make the rejections of a fleet differ.
 func (r *rendering) runShell(ctx context.Context, h subcmd.Hook, command, file string) error {
 	if command == "" {
 		return nil
 	}
-	err := r.inv.RunCommand(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
-		bytes.NewReader(nil))
+	var output hookOutput
+	err := r.inv.RunCommandWith(ctx, h, []string{"sh", "-c", command}, []string{"DOOZER_FILE=" + file},
+		bytes.NewReader(nil), func(ctx context.Context, cmd *exec.Cmd) error {
+			return output.runRecorded(r.inv.Runner, cmd, func() error { return r.inv.Runner.Run(ctx, cmd) })
+		})
 	if ended, ok := errors.AsType[child.EndedError](err); ok {
-		return subcmd.ExitError{Status: ended.Status, Err: fmt.Errorf("%s failed: exit status %d", h.Flag, ended.Status)}
+		err = subcmd.ExitError{Status: ended.Status, Err: fmt.Errorf("%s failed: exit status %d", h.Flag, ended.Status)}
 	}
-	return err
+	return output.attachTo(err, file, r.target, filepath.Base(file), filepath.Base(r.target))
 }

@@ -64,10 +64,13 @@ func (r *savedRendering) acceptView(ctx context.Context, v *client.View) error {
 		if !r.source.once && ctx.Err() == nil {
 			r.inv.Report("%s", cli.OneLine(err))
 		}
-		if !r.source.once && !isRendered { // the mirror reports this error
-			return r.live.ForOthers(err)
+		switch { // without -once, the mirror reports this error
+		case r.source.once:
+			return err
+		case isRendered:
+			return r.stepForOthers(err)
 		}
-		return err
+		return r.live.ForOthers(err)
 	}
 
 	r.text, r.state = text, r.live.State()

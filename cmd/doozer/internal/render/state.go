@@ -19,6 +19,9 @@ type State struct {
 // State returns the current state of the files, or nil before the first view.
 func (l *Files) State() *State { return l.state }
 
+// HasReadEnv reports whether the latest rendering has read a variable that has a value.
+func (l *Files) HasReadEnv() bool { return l.hasReadEnv }
+
 // ForOthers returns an error of the latest rendering in the form that other users may see. If the template has read
 // a variable, which can be a secret, only the position in the template remains.
 func (l *Files) ForOthers(err error) error {

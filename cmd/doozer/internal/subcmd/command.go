@@ -17,13 +17,20 @@ func (inv *Invocation) NewCommand(ctx context.Context, argv, env []string) *exec
 
 // RunCommand runs the command of a hook until it ends.
 func (inv *Invocation) RunCommand(ctx context.Context, h Hook, argv, env []string, stdin io.Reader) error {
+	return inv.RunCommandWith(ctx, h, argv, env, stdin, inv.Runner.Run)
+}
+
+// RunCommandWith is RunCommand with a function in place of Runner.Run.
+func (inv *Invocation) RunCommandWith(
+	ctx context.Context, h Hook, argv, env []string, stdin io.Reader, run func(context.Context, *exec.Cmd) error,
+) error {
 	if err := inv.Out.Flush(); err != nil {
 		return err
 	}
 	return inv.RunHook(ctx, h, func(ctx context.Context) error {
 		cmd := inv.NewCommand(ctx, argv, env)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, inv.stdout, inv.Errs
-		return inv.Runner.Run(ctx, cmd)
+		return run(ctx, cmd)
 	})
 }
 

@@ -331,6 +331,7 @@ func (f *shopFleet) expectListing(state, greeting string, frozen *shopProgram) (
 				then := f.doozer("get", "-o", "raw", "-r", fmt.Sprint(row.Rev), shopFile).stdout
 				assert.Equal(f.t, []string{greeting, greeting}, []string{p.greeting(), greetingIn(f.t, []byte(then))}, p.Name, got)
 				assert.Equal(f.t, state == "rejected", row.Message != "", got)
+				assert.T(f.t, row.Message == "" || strings.Contains(row.Message, "greeting has to be a string"), got)
 				settled++
 			default:
 				assert.Equal(f.t, "behind", row.State, got)

@@ -37,10 +37,10 @@ func parseMirrors(header string, watches int) ([]string, error) {
 	}
 	client, list, _ := strings.Cut(header, " ")
 	if len(client) > maxClientID || api.CheckMirrorID(client) != nil {
-		return nil, badRequest("%s has to begin with an id of at most %d printable ASCII characters", mirrorsHeader, maxClientID)
+		return nil, badRequest(mirrorsHeader+" has to begin with an id of at most %d printable ASCII characters", maxClientID)
 	}
 	if entries := strings.Count(list, ",") + 1; entries != watches {
-		return nil, badRequest("%s has %d entries for %d watches", mirrorsHeader, entries, watches)
+		return nil, badRequest(mirrorsHeader+" has %d entries for %d watches", entries, watches)
 	}
 	ids := strings.Split(list, ",")
 	for i, entry := range ids {
@@ -49,7 +49,7 @@ func parseMirrors(header string, watches int) ([]string, error) {
 		}
 		number, err := strconv.ParseUint(ids[i], 10, 64)
 		if err != nil {
-			return nil, badRequest("%s has the entry %.40q, which is not a number or %q", mirrorsHeader, entry, unlisted)
+			return nil, badRequest(mirrorsHeader+" has the entry %.40q, which is not a number or %q", entry, unlisted)
 		}
 		ids[i] = client + "." + strconv.FormatUint(number, 10)
 	}

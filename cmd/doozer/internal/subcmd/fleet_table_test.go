@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/bmizerany/assert"
 
@@ -49,7 +50,7 @@ func TestTextOfClientsStaysText(t *testing.T) {
 	}}
 	for _, each := range []bool{false, true} {
 		table := FleetTable(f, each)
-		assert.T(t, strings.Count(table, "\n") == 3 && !strings.ContainsAny(table, "\x1b\r\t\u202e\xff"), table)
+		assert.T(t, strings.Count(table, "\n") == 3 && !strings.ContainsAny(table, "\x1b\r\t\u202e") && utf8.ValidString(table), table)
 		assert.Equal(t, each, strings.Contains(table, "!"))
 	}
 }

@@ -60,7 +60,7 @@ func shellSetups() []Setup {
 		},
 		{Page: "services.md", Given: "doozerd init test 127.0.0.1:804{6,7,8}\n" +
 			"for n in 1 2 3; do doozerd join -dir node$n -advertise 127.0.0.1:804$((n+5)) test.cluster; done; start_nodes"},
-		{Page: "security.md", Blocks: []string{"doozer user", "client-file refresh"}},
+		{Page: "security.md", Blocks: []string{"user add", "user rule", "client-file refresh"}},
 		{Page: "data-model.md"},
 		{Page: "etcd.md", Replace: []string{"./bin/doozer-etcd path", etcdPath, "doozer-etcd path", etcdPath}},
 		{
@@ -123,6 +123,7 @@ func singleRuns() []Setup {
 		{Page: "try.md", Blocks: []string{"-drill"}, Once: repair},
 		{Page: "durability.md", Blocks: []string{"'false now'", "durable true"}, Once: repair},
 		{Page: kubernetes, Blocks: []string{"idle="}, Once: repair},
+		{Page: "security.md", Blocks: []string{"join -ttl"}, Once: "Each run is meant to begin the membership's TTL again."},
 		{Page: "security.md", Blocks: []string{"doozerd rotate"}, Once: replaces},
 		{Page: kubernetes, Blocks: []string{"delete secret doozer-tls"}, Once: replaces},
 		{Page: kubernetes, Blocks: []string{"-may-bootstrap"}, Once: permit},

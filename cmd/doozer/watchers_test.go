@@ -77,8 +77,8 @@ func TestOutcomesOfWait(t *testing.T) {
 		m := c.followChecked(t, "/app/**")
 		c.expect(t, 0, "put -wait /app/x slow", "waiting: 0 of 1 mirror runs", "^doozer: 1 of 1 mirror runs")
 		assert.Equal(t, "slow", m.Value())
-		c.expect(t, subcmd.ExitBehind, "put -wait -t 700ms /app/x slow!", " behind ", "to take this back",
-			`written, but only 0 of 1 mirror runs revision \d+ after 700ms$`)
+		c.expect(t, subcmd.ExitBehind, "put -wait -t 300ms /app/x slow!", " behind ", "to take this back",
+			`written, but only 0 of 1 mirror runs revision \d+ after 300ms$`)
 		c.expect(t, 0, "watchers -wait /app", `^1 .* current `)
 		c.expect(t, 0, "put -wait -o json /app/x 2", `^{"path":"/app/x",`, `^{"rev":\d+,"outcome":"confirmed",`)
 		c.expect(t, 0, "cp -wait -dry-run /app /nowhere")

@@ -99,9 +99,12 @@ func Await(ctx context.Context, look Look, change Change, progress func(*Fleet))
 	var seen []*proto.Watcher // the followers that are known to have existed after the change
 	for {
 		asked := time.Now()
-		since := asked.Sub(change.Begun)
+		since, ask := asked.Sub(change.Begun), pollTime
+		if end, ok := ctx.Deadline(); ok && last == nil { // even a short wait has to end with a list
+			ask = min(ask, max(end.Sub(asked)/2, time.Millisecond))
+		}
 		list, err := look(ctx, &proto.WatchersQuery{
-			Paths: change.Paths, Rev: change.Rev, AskMs: pollTime.Milliseconds(),
+			Paths: change.Paths, Rev: change.Rev, AskMs: ask.Milliseconds(),
 			GoneMs: max(since, gapTime).Milliseconds() + 1,
 		})
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // This file describes what import, cp and undo have written, for -wait.
 
-// noteChange takes the change from a command, which matters only if that succeeds. rev is a revision with all its writes, or 0.
+// noteChange copies a command's writes to inv.Change. rev is a revision that has all these writes, or 0.
 func noteChange(inv *subcmd.Invocation, cmd *undocmd.Command, rev int64) {
 	c, w := &inv.Change, cmd.Written
 	c.Paths, c.Rev, c.Begun, c.Undo = w.Paths, rev, w.Begun, w.Undo

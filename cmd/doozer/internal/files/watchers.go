@@ -29,7 +29,8 @@ You see the watchers of the files that you may write.
 - STATE: a current mirror runs the latest files, or those of -r. One that is
   behind has not confirmed them within a second. A rejected one keeps older
   files, and MESSAGE has the error of its check, if you may read its whole glob.
-  A plain watch, or a mirror of an older library, has no state.
+  A plain watch, or a mirror of an older library, has no state. -wait lists a
+  mirror as gone if it has left, and has not returned within 3 s.
 - Equal rows are summed up, with the lowest revision that one of them runs, and
   the longest time. Beyond 20 rows, "(others)" replaces the rare values.
 - -o json prints one object, with all rows and the "outcome".
@@ -45,11 +46,12 @@ follow the changed files run them. "watchers -wait" does that for any revision.
     $ doozer watchers -wait -r 26 /config
 
 - The wait ends after a minute, or after the time of -t, counted from the write.
-- A failed wait names the programs, and prints the command that undoes the
-  write. It undoes nothing by itself.
+- A failed wait names the programs. After a write, it also prints the command
+  that undoes the write. It undoes nothing by itself.
 - A command that changes nothing waits for the present files.
 - With -o json, the object of "watchers" follows the command's own output.
-- A program that has no connection when the write begins is not counted.
+- The wait can miss a program that has lost its connection before the write, or
+  before "watchers -wait" has started: see "doozer help doc/mirrors.md".
 - Exit status 78: a mirror rejects the files. 79: the time is up. 80: nobody
   follows the files, a mirror has vanished, a watch has no state, or a node
   gives no list. After each of these, the write has happened.

@@ -209,11 +209,20 @@ func takerCases() []ruleCase {
 			c.ok(c.driverAs(c.oncall).write(e.endSession()))
 			c.expectTimeToStop(e)
 		}},
-		{name: "another user's session with another file", oldClients: true, run: func(c *trial) {
+		{name: "another user's session with a file that the user may write", run: func(c *trial) {
 			e := hold(c)
-			c.addFileTo(e)
-			c.expect(c.driverAs(c.oncall).write(e.endSession()), denied)
+			other := c.addFileTo(e)
+			c.ok(c.driverAs(c.oncall).write(e.endSession()))
+			c.expectTimeToStop(e)
+			c.await("the other file is deleted", func() bool { return !c.exists(other) })
+		}},
+		{name: "another user's session with a file that the user may only read", oldClients: true, run: func(c *trial) {
+			e := hold(c)
+			other := c.addFileTo(e)
+			taker := c.driverAs(c.addUser("read "+c.dir+"/**", "write "+c.lockPath()+"/**"))
+			c.expect(taker.write(e.endSession()), denied)
 			c.expectUntouched(e)
+			c.equal(c.exists(other), true)
 		}},
 		{name: "a user that may only read the lock", oldClients: true, run: func(c *trial) {
 			e := hold(c)

@@ -49,8 +49,8 @@ func TestConfigurationStory(t *testing.T) {
 	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	const page, askService = "guide-configuration.md", "curl -s 127.0.0.1:8000"
 	s := newAdminShell(t)
-	const listCanary = "doozer watchers /canary/shop"
-	s.alsoAwaited = []string{askService, listCanary}
+	const listCanary, listCrashing = "doozer watchers /canary/shop", "doozer watchers /prod/shop | grep crash.py"
+	s.alsoAwaited = []string{askService, listCanary, listCrashing}
 	s.save("stage.sh", printed.Block(t, page, "to promote"))
 	s.save("promote.sh", printed.Block(t, page, "doozer cp"))
 	s.save("app.py", printed.Block(t, page, "def application"))
@@ -81,6 +81,15 @@ func TestConfigurationStory(t *testing.T) {
 		doozer diff -exit-code -exclude secrets /prod/shop /staging/shop`)
 	s.prepare(`test "$(doozer get -o raw /staging/shop/secrets/db)" = staging-password
 		test "$(doozer get -o raw /prod/shop/secrets/db)" = prod-password`)
+
+	// A promotion fails if a program crashes on it, although all remaining programs run it.
+	s.save("crash.py", "import os, signal, doozer\n"+
+		"m = doozer.Client.from_file().mirror('/prod/shop/**', check=lambda v: '/prod/shop/crash' not in v or os._exit(1))\n"+
+		"signal.pause()\n")
+	s.do(step{command: python + "python3 crash.py >crash.log 2>&1 &"})
+	s.do(step{listCrashing, "… current …"})
+	s.prepare("echo now >config/crash; DOOZER_CLIENT_FILE=ci.client sh stage.sh")
+	s.do(step{`sh promote.sh "$(doozer rev)" x; echo $?`, "…\n… crash.py… gone …\n…\n80"})
 
 	// "Without staging": an undone import is refused until the file's next edit.
 	s.prepare(`export DOOZER_CLIENT_FILE=ci.client

@@ -60,22 +60,27 @@ func TestSecureSummary(t *testing.T) {
 	require.Contains(t, chart, `class="etcd" x="384.0"`)
 }
 
-func TestSickSummary(t *testing.T) {
+func TestChartHasSickMember(t *testing.T) {
 	b, stalls := &bench{build: build{name: doozerColumn}}, findAilment(headlineAilment)
 	cells, _ := b.planSickRound([]ailment{stalls}, 3)
 	for i, r := range cells[0] {
 		r.addTiming(sickRow(pinnedGroup, writes), 0, time.Duration(1+i)*ms, 0)
 		r.addTiming(sickRow(programsGroup, writes), 0, time.Duration(4+i)*ms, 0)
-		r.failed[sickRow(programsGroup, reads)], r.failedEarly = 9, i
 	}
 	figures := newSickTable(b.sickColumns(3))
 	figures.addRound(stalls, cells[0])
-	figures.losses.note = describeLateness(time.Second, time.Second)
 	parts := []*table{figures.pinned, figures.programs, figures.losses}
-	page, _, chart := publishInCopy(t, sickSection, &table{parts: parts})
-	require.Contains(t, page, stalls.label+" | 4 / 5 / 6 | 1 / 2 / 3 | 0 / 1 / 2 | 9 / 8 / 7 |\n")
-	require.Contains(t, page, busyWarning)
+	_, _, chart := publishInCopy(t, sickSection, &table{parts: parts})
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
+}
+
+func TestAppendixDescribesEachAilment(t *testing.T) {
+	appendix := readText(t, realPages().appendixPath())
+	for _, a := range allAilments() {
+		if a.label != "" {
+			require.Contains(t, appendix, formatRow("`"+a.name+"`", a.label))
+		}
+	}
 }
 
 func TestFailoverSummary(t *testing.T) {
@@ -93,12 +98,14 @@ func TestFailoverSummary(t *testing.T) {
 	for i, a := range failures() {
 		balanced.add(a.slowestCallRow(), 1, float64(700+i))
 	}
+	onsets.note = describeLateness(time.Second, time.Second)
 	page, readme, _ := publishInCopy(t, failoverSection, &table{parts: []*table{onsets, balanced, rolled}})
 	require.Contains(t, page, "killed:** the slowest call, ms | 100 | 1,200 | 3 | 99 | 98 |\n"+
 		"| most failed calls | 0 | 0 | 1 | 0 | 0 |\n")
 	require.Contains(t, page, "behind HAProxy:** the slowest call, ms | 704 | - |")
 	require.Contains(t, page, "programs start:** most failed or lost locks | - | - | 16 |")
 	require.Contains(t, page, "at least 11 of 48 clients")
+	require.Contains(t, page, busyWarning)
 	require.Contains(t, readme, "the leader), ms | 100 | 98 |\n")
 }
 
@@ -117,7 +124,7 @@ func TestSummariesAgreeWithAppendix(t *testing.T) {
 	appendix := published(readText(t, realPages().appendixPath()))
 	for _, s := range realPages().summaries() {
 		assert.Equal(t, s.derive(appendix), published(readText(t, s.page)).between(s.marker)+"\n", repair)
-		assert.T(t, !buildSuffix.MatchString(s.derive(appendix)), s.marker, "names a commit")
+		assert.T(t, !commitSuffix.MatchString(s.derive(appendix)), s.marker, "names a commit")
 	}
 	assert.Equal(t, appendix.chart(), readText(t, "../../doc/"+chartFile), repair)
 }
@@ -142,10 +149,21 @@ func TestReadmeClaimsWhatFailoverShows(t *testing.T) {
 func TestShortSetting(t *testing.T) {
 	const (
 		release = "Doozer v1.2.0, etcd 3.7.3, 2 cores of AMD EPYC."
-		build   = "Doozer v1.2.0-DEV+3890.gcc5cdd099b3c, etcd 3.7.3, 2 cores of Intel(R) Xeon(R) Processor @ 2.00GHz."
+		build   = "Doozer v1.3.0 (commit cc5cdd099b3c), etcd 3.7.3, 2 cores of Intel(R) Xeon(R) Processor @ 2.00GHz."
 	)
 	assert.Equal(t, "Doozer v1.2.0, etcd 3.7.3, 2 cores.", shortSetting(release, release))
-	assert.Equal(t, "Doozer v1.2.0-DEV and v1.2.0, etcd 3.7.3, 2 cores.", shortSetting(build, release))
+	assert.Equal(t, "Doozer v1.3.0 and v1.2.0, etcd 3.7.3, 2 cores.", shortSetting(build, release))
+}
+
+func TestCaptionNamesRelease(t *testing.T) {
+	for version, want := range map[string]string{
+		"v1.3.0":                        "v1.3.0",
+		"v1.3.0-DEV+3890.gcc5cdd099b3c": "v1.3.0 (commit cc5cdd099b3c)",
+		"v1.3.0-DEV+gcc5cdd099b3c":      "v1.3.0 (commit cc5cdd099b3c)",
+		"v1.3.0+4.gcc5cdd099b3c":        "v1.3.0+4.gcc5cdd099b3c",
+	} {
+		assert.Equal(t, want, describeBuild(version))
+	}
 }
 
 func TestFewRoundsAreNotPublished(t *testing.T) {

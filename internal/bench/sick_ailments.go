@@ -18,7 +18,7 @@ import (
 // ailment is a lasting fault of one member, or of the network.
 type ailment struct {
 	name       string
-	label      string   // of its row on the page; empty: it is not published
+	label      string   // how the pages describe it; empty: it is not published
 	hiddenFrom []string // the groups of clients whose latency should not show it
 	cause      cause
 }

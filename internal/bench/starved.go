@@ -250,5 +250,3 @@ func (r *starvedRun) startFront(g *group, addrs []string) (front string, err err
 	})
 }
 
-// starvedSummary is the whole table.
-func (p published) starvedSummary() string { return p.wholeSummary(starvedSection) }

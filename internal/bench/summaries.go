@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// The columns of the appendix that summaries read, apart from etcd's in the tables "sick" and
-// "failover".
+// The columns of the appendix that summaries read, apart from etcd's in the table "failover".
 const (
 	doozerColumn  = "Doozer"
 	gatewayColumn = doozerColumn + withEtcdClient
@@ -17,9 +16,6 @@ const (
 
 // headlineAilment stands for a sick member in the chart.
 const headlineAilment = "stalls"
-
-// notMeasured stands in place of a summary whose table is empty.
-const notMeasured = "`make bench` has not measured this table yet.\n"
 
 // summary is a short table that is derived from the appendix.
 type summary struct {
@@ -32,29 +28,21 @@ func (b *bench) summaries() []summary {
 	return slices.DeleteFunc([]summary{
 		{b.out, everydaySection, published.everydaySummary},
 		{b.out, secureSection, published.secureSummary},
-		{b.out, valuesSection, published.valuesSummary},
 		{b.out, failoverSection, published.failoverSummary},
-		{b.out, starvedSection, published.starvedSummary},
-		{b.out, sickSection, published.sickSummary},
 		{b.readme, "figures", published.headline},
 	}, func(s summary) bool { return s.page == "" })
 }
 
-// buildSuffix matches the commit in the version of a development build. Only the appendix has it.
-var buildSuffix = regexp.MustCompile(`\+\d+\.g[^\s,]+`)
+// commitSuffix matches the commit after a release's number. Only the appendix has it.
+var commitSuffix = regexp.MustCompile(` \(commit \w+\)`)
 
 // summaryFooter returns the line below a summary. It repeats a warning of the full table.
 func (p published) summaryFooter(name string) string {
-	text := "\n" + buildSuffix.ReplaceAllString(p.footer(name), "")
+	text := "\n" + commitSuffix.ReplaceAllString(p.footer(name), "")
 	if strings.Contains(p.between(name), busyWarning) {
 		text += " The appendix says of at least one part: " + busyWarning
 	}
 	return text + "\n"
-}
-
-// wholeSummary returns a table with all its rows.
-func (p published) wholeSummary(name string) string {
-	return buildSuffix.ReplaceAllString(p.between(name), "") + "\n"
 }
 
 // secureRows returns some rows of the secure cluster.
@@ -71,19 +59,6 @@ func (p published) secureSummary() string {
 		p.secureRows(someWritesRow, loneWriteMicrosRow, "a sequential write, p99, µs",
 			someReadsRow, "a sequential read, median, µs", "a sequential read, p99, µs", writePause, readPause) +
 		p.summaryFooter(secureSection)
-}
-
-// valuesSummary has the rows that have goals.
-func (p published) valuesSummary() string {
-	if p.between(valuesSection) == "" {
-		return notMeasured
-	}
-	text := formatHeader(secureTitle, doozerColumn, etcdColumn)
-	for _, g := range valuesGoals() {
-		row := p.findRow(valuesSection, secureTitle, g.row)
-		text += formatRow(g.row, row.figures(doozerColumn), row.figures(etcdColumn))
-	}
-	return text + p.summaryFooter(valuesSection)
 }
 
 // everydaySummary has the chosen jobs of all three tables, and each job in which etcd is faster.
@@ -172,23 +147,6 @@ func (p published) worstFailure(title string, rowOf func(ailment) string, column
 	return formatFigure(worst)
 }
 
-// sickSummary has a row for each published ailment that the appendix has.
-func (p published) sickSummary() string {
-	text := formatHeader("Doozer / etcd with a sick non-leader / with a sick leader",
-		"programs: a write, p99, ms", "at the healthy members: a write, p99, ms",
-		"most failed requests in the first 10 s", "most failed requests afterwards")
-	cell := func(title, row string) string {
-		return p.findRow(sickSection, title, row).figures(doozerColumn, sickFollower, sickLeader)
-	}
-	for _, a := range allAilments() {
-		if row := sickRow(a.name, writes); a.label != "" && len(p.findRow(sickSection, pinnedTitle, row)) > 0 {
-			text += formatRow("`"+a.name+"`: "+a.label, cell(programsTitle, row), cell(pinnedTitle, row),
-				cell(lossesTitle, a.onsetRow()), cell(lossesTitle, a.failedRow()))
-		}
-	}
-	return text + p.summaryFooter(sickSection)
-}
-
 // headline returns the README's table. Each label has all that a reader needs to know of its row.
 func (p published) headline() string {
 	killed := p.findRow(failoverSection, onsetTitle, ailment{name: killedMember}.slowestCallRow())
@@ -217,7 +175,7 @@ var settingParts = regexp.MustCompile(`^Doozer (\S+), etcd (\S+), (\d+) cores`)
 func shortSetting(settings ...string) string {
 	var parts [3][]string
 	for _, setting := range settings {
-		if found := settingParts.FindStringSubmatch(buildSuffix.ReplaceAllString(setting, "")); found != nil {
+		if found := settingParts.FindStringSubmatch(commitSuffix.ReplaceAllString(setting, "")); found != nil {
 			for i, part := range found[1:] {
 				parts[i] = append(parts[i], part)
 			}

@@ -215,7 +215,16 @@ func pageWith(path, name, text string) (string, error) {
 
 // describeSetting names the versions and the machine.
 func (b *bench) describeSetting() string {
-	return fmt.Sprintf("Doozer %s, etcd %s, %s.", b.version, etcdVersion, describeMachine())
+	return fmt.Sprintf("Doozer %s, etcd %s, %s.", describeBuild(b.version), etcdVersion, describeMachine())
+}
+
+// untaggedVersion matches the version of a build on the way to a release, with that release and the commit.
+var untaggedVersion = regexp.MustCompile(`^(v[\d.]+)-DEV\+(?:[\d.]+\.)?g(\w+)$`)
+
+// describeBuild names the release that a build leads to. The tables are part of that release, so they are
+// measured before it has a tag.
+func describeBuild(version string) string {
+	return untaggedVersion.ReplaceAllString(version, "$1 (commit $2)")
 }
 
 // describeMachine describes the machine, as far as figures depend on it.

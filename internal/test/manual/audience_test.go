@@ -51,7 +51,7 @@ var (
 	releaseNumber = regexp.MustCompile(`(?:^|[^\w.])v?(\d+\.\d+\.\d+)(?:$|[^\d.]|\.(?:$|\D))`)
 
 	// benchmarkCaption matches the build that a table was measured with.
-	benchmarkCaption = regexp.MustCompile(`Doozer \S+(?: and \S+)?, etcd `)
+	benchmarkCaption = regexp.MustCompile(`Doozer \S+(?: and \S+| \(commit \w+\))?, etcd `)
 )
 
 // namedRelease returns the first of the changelog's releases that a line names, or "".

@@ -43,7 +43,8 @@ func revAt(revTimes []RevTime, at time.Time) int64 {
 	}, at)
 }
 
-// Promise: reads-by-time-ignore-wrong-clocks
+// Old journals have changes with the time of a single node. There, a read by time ignores a clock that was
+// wrong by more than 3 s, as long as most clocks were right.
 func TestRevAtIgnoresWrongClock(t *testing.T) {
 	for _, ahead := range [][]time.Duration{
 		{0, 0, time.Minute}, {0, 0, -time.Minute}, {0, 0, 3 * time.Second}, {0, 0, -3 * time.Second},

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -47,6 +48,8 @@ func TestLinks(t *testing.T) {
 // A page has one name: the index lists it by its title, and each word of the file's name begins a
 // word of that title.
 func TestEachPageHasOneName(t *testing.T) {
+	// Released programs and alerts name these files, so they keep their names under other titles.
+	namedByPrograms := []string{"by-hand.md", "clients.md", "data-model.md", "security.md"}
 	index := page(t, "doc/README.md")
 	pages, err := fs.Glob(os.DirFS(filepath.Join(root, "doc")), "[a-z]*.md")
 	assert.Equal(t, nil, err)
@@ -59,6 +62,9 @@ func TestEachPageHasOneName(t *testing.T) {
 		link := "[" + title + "](" + name + ")"
 		if !strings.Contains(index, link) {
 			t.Errorf("doc/README.md lacks the link %s", link)
+		}
+		if slices.Contains(namedByPrograms, name) {
+			continue
 		}
 		for word := range strings.SplitSeq(strings.TrimSuffix(name, ".md"), "-") {
 			if !strings.Contains(" "+strings.ToLower(title), " "+word) {

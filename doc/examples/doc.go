@@ -1,3 +1,3 @@
 // Package examples contains programs that use Doozer, with transcripts that show them at work.
-// client/README.md explains them.
+// README.md explains them.
 package examples

@@ -14,14 +14,14 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-// The fixtures of doc/testing.md work as they are printed.
+// The fixtures of the libraries' pages work as they are printed.
 func TestFixturesOfManual(t *testing.T) {
 	t.Parallel()
-	page := webtest.ReadFile(t, webtest.Repository+"/doc/testing.md")
 	_, inGo, _ := strings.Cut(webtest.ReadFile(t, webtest.Repository+"/peer/doozertest/manual_test.go"), "\n\n")
-	assert.T(t, strings.Contains(page, inGo), "the page differs from the test of doozertest")
+	assert.T(t, strings.Contains(webtest.ReadFile(t, clients+"/README.md"), inGo), "Go's page differs from the test of doozertest")
 
-	files := regexp.MustCompile("(?s)```\\w+\n(?:#|//) (\\S+)\n(.*?)```").FindAllStringSubmatch(page, -1)
+	pages := webtest.ReadFile(t, clients+"/python/README.md") + webtest.ReadFile(t, clients+"/typescript/README.md")
+	files := regexp.MustCompile("(?s)```\\w+\n(?:#|//) (\\S+)\n(.*?)```").FindAllStringSubmatch(pages, -1)
 	run := func(t *testing.T, dir, want string, command ...string) {
 		for _, file := range files {
 			assert.Equal(t, nil, os.WriteFile(filepath.Join(dir, file[1]), []byte(file[2]), 0o600))

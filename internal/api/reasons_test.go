@@ -50,7 +50,7 @@ func TestReasonsAreDocumented(t *testing.T) {
 			reasons = append(reasons, row.reason)
 		}
 	}
-	for _, file := range []string{"../../doc/http.md", "../../web/static/openapi.json"} {
+	for _, file := range []string{"../../doc/http-reference.md", "../../web/static/openapi.json"} {
 		text, err := os.ReadFile(file)
 		assert.Equal(t, nil, err)
 		for _, reason := range reasons {

@@ -2,7 +2,7 @@ import { brandClasses, messageOf } from "./error_kinds.js";
 
 /**
  * A request failed. `code` is the error's name in Doozer's protocol, `status` the HTTP status, 0 without an answer. `reason` tells
- * errors with the same code apart, such as "NODE_FULL": see doc/http.md. Most errors have "".
+ * errors with the same code apart, such as "NODE_FULL": see doc/http-reference.md. Most errors have "".
  */
 export class DoozerError extends Error {
   constructor(

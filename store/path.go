@@ -8,7 +8,7 @@ import (
 
 // CheckPath returns an error unless path is valid: "/", or one or more names with "/" before each.
 // A name has the characters A-Z a-z 0-9 . - _ : @ % + , and letters and digits of other scripts, as
-// doc/data-model.md says. A path has at most MaxPath bytes and MaxNames names. The error wraps
+// doc/reference.md says. A path has at most MaxPath bytes and MaxNames names. The error wraps
 // ErrBadPath.
 func CheckPath(path string) error {
 	_, err := formatOfRecord(kindSet, path)

@@ -1,5 +1,5 @@
 // Package ctl has the paths of all files below /ctl, which a cluster uses for its own data, and parses
-// and formats their contents. doc/data-model.md explains the files that people use.
+// and formats their contents. doc/reference.md explains the files that people use.
 //
 // A recovery restarts a cluster from its members' journals after an outage, and a restore starts one
 // from a backup or a snapshot. Both create a cluster with a new id, which descends from the earlier one.

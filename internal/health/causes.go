@@ -1,7 +1,7 @@
 // To add a cause:
 //
 //  1. Declare it below. Write its section of the manual, and add its name to the list in
-//     doc/operations.md#checks-for-scripts.
+//     doc/reference.md#causes-of-doozer-status.
 //  2. Write a method of Facts that returns its Finding, or the zero Finding, and call it in Assess.
 //     lookups.go is a short model. Add a row to situations in health_test.go.
 //  3. A new fact about a node is a field of proto.Status, set in peer/status.go. During a roll, some
@@ -25,7 +25,7 @@ type Cause struct {
 	section string // the manual's page and heading with the remedy, or "" if there is nothing to do
 }
 
-// The causes. doc/operations.md lists their names.
+// The causes. doc/reference.md lists their names.
 var (
 	causeNone          = Cause{"none", ""}
 	causeUnreachable   = Cause{"unreachable", runbook + "no-node-answers"}

@@ -39,9 +39,9 @@ func declaredCauses(t *testing.T) (causes []Cause) {
 	return causes
 }
 
-// Each cause leads to a heading of the manual, and the page about scripts has its name.
+// Each cause leads to a heading of the manual, and the reference has its name.
 func TestEachCauseHasSteps(t *testing.T) {
-	forScripts, err := fs.ReadFile(doc.Pages, "operations.md")
+	reference, err := fs.ReadFile(doc.Pages, "reference.md")
 	assert.Equal(t, nil, err)
 	for _, cause := range declaredCauses(t) {
 		if cause == causeNone {
@@ -57,8 +57,8 @@ func TestEachCauseHasSteps(t *testing.T) {
 			t.Errorf("the cause %s has no steps: add the section %q to doc/%s",
 				cause.Name, strings.ReplaceAll(anchor, "-", " "), page)
 		}
-		if !strings.Contains(string(forScripts), "`"+cause.Name+"`") {
-			t.Errorf("add the cause `%s` to the list in doc/operations.md#checks-for-scripts", cause.Name)
+		if !strings.Contains(string(reference), "`"+cause.Name+"`") {
+			t.Errorf("add the cause `%s` to the list in doc/reference.md#causes-of-doozer-status", cause.Name)
 		}
 	}
 }

@@ -2,7 +2,7 @@
 
 const WILDCARD = /[*?]/;
 
-// The glob that a filter stands for, as doc/data-model.md defines globs:
+// The glob that a filter stands for, as doc/reference.md defines globs:
 //
 //   /config/*/a  itself
 //   /conf        /conf**, so that files appear while the user types

@@ -19,7 +19,7 @@
 //  4. Add it to client.Event: in newEventFrom (client/watch.go), and in setEvent (client/view.go), which
 //     needs Of for it. The clients for Python and TypeScript keep only path, value and revision, in
 //     their type Change.
-//  5. Describe it in doc/proto.md, doc/data-model.md, doc/http.md and web/static/openapi.json.
+//  5. Describe it in doc/proto.md, doc/reference.md, doc/http.md and web/static/openapi.json.
 //
 // A fact that the store derives begins at store.Event instead, and each layer has to pass it on. Writes
 // is such a field. Follow it through store, journal, the journal's writer, the snapshots in peer, proto,

@@ -54,14 +54,15 @@ func checkElectionUnit(t *testing.T, b *booted) {
 
 // One unit lists a server while it runs, and the other takes that list to nginx.
 func checkServiceUnits(t *testing.T, b *booted) {
+	const guide = "guide-deployment.md"
 	b.mustRun("sh", "-ec", "useradd --system web; mkdir -p /srv/web; cd /srv/web\n"+
-		"export DOOZER_RWSECRET=secret\n"+printed.Block(t, "guide-deployment.md", "-save")+
+		"export DOOZER_RWSECRET=secret\n"+printed.Block(t, guide, "-save")+
 		"chown web server.client; install /dev/null server; rm -f /etc/nginx/sites-enabled/*")
 	b.write("/srv/web/server", "#!/bin/sh\nexec sleep infinity\n")
 	b.write("/srv/web/web.tmpl", `server { listen 8001; return 200 "[{{range gets "/services/web/*"}}{{.Value}}{{end}}]"; }`)
-	b.write("/etc/systemd/system/web.service", printed.Block(t, "services.md", "=doozer register", "-drain 5", "-drain 1",
+	b.write("/etc/systemd/system/web.service", printed.Block(t, guide, "=doozer register", "-drain 5", "-drain 1",
 		"-check-tcp 10.0.1.1:9001", "-check-tcp 127.0.0.1:8001")) // nginx answers in the place of the server
-	b.write("/etc/systemd/system/list.service", printed.Block(t, "services.md", "doozer template"))
+	b.write("/etc/systemd/system/list.service", printed.Block(t, guide, "=doozer template"))
 	awaitList := func(want string) {
 		b.until("nginx has the list "+want, func() bool {
 			got, _ := b.run("curl", "-s", "127.0.0.1:8001")

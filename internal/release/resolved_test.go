@@ -18,7 +18,7 @@ import (
 // Programs find a service through systemd-resolved and Unbound, also while Doozer is down. The
 // interface's name server answers for other domains, and is never asked for a service.
 func checkResolved(t *testing.T, b *booted) {
-	const page = "services.md"
+	const page = "dns.md"
 	testenv.NeedsTool(t, "resolvectl", "dbus-daemon", "unbound", "dnsmasq", "dig", "ip")
 	installResolved(t, b)
 	b.mustRun("sh", "-ec", `ip link add lan type veth peer name far; ip link set lan up; ip link set far up
@@ -29,9 +29,9 @@ func checkResolved(t *testing.T, b *booted) {
 
 	b.mustRun("DOOZER_RWSECRET=secret", "sh", "-ec", printed.Block(t, page, "user add discovery"))
 	b.mustRun("sh", "-c", `printf %s "$0" >>/etc/doozer/doozerd.conf`, printed.Block(t, page, "dns-user ="))
-	b.write("/etc/unbound/unbound.conf.d/doozer.conf", printed.Block(t, "resolvers.md", "serve-expired"))
+	b.write("/etc/unbound/unbound.conf.d/doozer.conf", printed.Block(t, page, "serve-expired"))
 	b.write("/etc/unbound/unbound.conf.d/offline.conf", "server:\nlocal-zone: . refuse\nlocal-zone: doozer transparent\n")
-	b.write("/etc/systemd/resolved.conf.d/doozer.conf", printed.Block(t, "resolvers.md", "[Resolve]"))
+	b.write("/etc/systemd/resolved.conf.d/doozer.conf", printed.Block(t, page, "[Resolve]"))
 	b.mustRun("systemctl", "restart", "doozerd", "unbound", "systemd-resolved")
 	b.until("the interface has a name server", func() bool {
 		_, err := b.run("resolvectl", "dns", "lan", "10.0.0.1")

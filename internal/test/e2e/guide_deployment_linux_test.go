@@ -57,7 +57,7 @@ func TestDeploymentGuide(t *testing.T) {
 	var servers []*process
 	ports := []string{newPort(), newPort()}
 	for _, port := range ports {
-		servers = append(servers, shell("doozer register", asServer, "PORT="+port))
+		servers = append(servers, shell("exec doozer register", asServer, "PORT="+port))
 		poll.UntilNil(t, "the server is listed", func() error {
 			return exec.CommandContext(timed(t), "doozer", "-client-file", callerFile,
 				"stat", "/services/web/127.0.0.1:"+port).Run()
@@ -65,7 +65,7 @@ func TestDeploymentGuide(t *testing.T) {
 	}
 	listed, errs, _ := runs(t, []string{asCaller}, "", "doozer", "services", "web")
 	assert.Equal(t, 2, strings.Count(listed, " healthy "), listed, errs)
-	proxy := shell("doozer template", asCaller)
+	proxy := shell("exec doozer template", asCaller)
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
 	call := func() error {
 		answer, err := web.Get("http://" + front)
@@ -130,7 +130,7 @@ func TestDeploymentGuide(t *testing.T) {
 
 	for _, old := range servers {
 		port := newPort()
-		shell("doozer register", asServer, "PORT="+port, `VALUE={"host":"127.0.0.1","port":`+port+`,"tags":["new"]}`)
+		shell("exec doozer register", asServer, "PORT="+port, `VALUE={"host":"127.0.0.1","port":`+port+`,"tags":["new"]}`)
 		deploy := shell("$OLD", asServer, "PORT="+port, fmt.Sprint("OLD=", old.Cmd.Process.Pid))
 		assert.Equal(t, 0, deploy.status(t, patience))
 		isDrained := drained(old, progress)
@@ -154,7 +154,7 @@ func TestDeploymentGuide(t *testing.T) {
 		_, err := os.Stat(dir + "/nginx.pid")
 		return err != nil && call() != nil
 	})
-	shell("doozer template", "DOOZER_URI="+freeAddr(t), "LIMIT=0.1")
+	shell("exec doozer template", "DOOZER_URI="+freeAddr(t), "LIMIT=0.1")
 	poll.UntilNil(t, "nginx has its last servers", call)
 }
 

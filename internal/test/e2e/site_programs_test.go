@@ -25,7 +25,7 @@ import (
 func (s *site) startCallers(t *testing.T) {
 	t.Helper()
 	cache, front := s.startUnbound(t), freeAddr(t)
-	startNginx(t, printed.Block(t, "resolvers.md", "proxy_pass",
+	startNginx(t, printed.Block(t, "dns.md", "proxy_pass",
 		"8000", front, "127.0.0.1:5335", cache, "8080", portOfAddr(s.servers[0])))
 	s.callers = []caller{
 		proxyCaller("HAProxy", s.startHAProxy(t)),
@@ -81,7 +81,7 @@ func (s *site) dnsCaller(t *testing.T, name, addr string) caller {
 func (s *site) startHAProxy(t *testing.T) (front string) {
 	t.Helper()
 	front = freeAddr(t)
-	settings := printed.Block(t, "resolvers.md", "server-template", nodeReplacements(":8053", s.PortAddrs("-dns"))...)
+	settings := printed.Block(t, "dns.md", "server-template", nodeReplacements(":8053", s.PortAddrs("-dns"))...)
 	conf := "defaults\n mode http\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n" +
 		"frontend front\n bind " + front + "\n stats uri /stats\n default_backend web\n" + settings
 	startCommand(t, "HAProxy", exec.Command("haproxy", "-db", "-f", writeConfig(t, conf)))
@@ -92,7 +92,7 @@ func (s *site) startHAProxy(t *testing.T) (front string) {
 func (s *site) startUnbound(t *testing.T) (addr string) {
 	t.Helper()
 	addr = freeAddr(t)
-	conf := printed.Block(t, "resolvers.md", "serve-expired",
+	conf := printed.Block(t, "dns.md", "serve-expired",
 		append(nodeReplacements("@8053", s.PortAddrs("-dns")), "5335", portOfAddr(addr))...) + `server:
 		username: ""
 		chroot: ""
@@ -111,7 +111,7 @@ func startDnsmasq(t *testing.T, cache string) (addr string) {
 	t.Helper()
 	addr = freeAddr(t)
 	conf := "no-resolv\nno-hosts\nuser=\nbind-interfaces\nlisten-address=127.0.0.1\nport=" + portOfAddr(addr) + "\n" +
-		printed.Block(t, "resolvers.md", "server=/doozer/", "5335", portOfAddr(cache))
+		printed.Block(t, "dns.md", "server=/doozer/", "5335", portOfAddr(cache))
 	startCommand(t, "dnsmasq", exec.Command("dnsmasq", "--keep-in-foreground", "--pid-file",
 		"--conf-file="+writeConfig(t, conf)))
 	return addr
@@ -134,7 +134,7 @@ func (s *site) startTemplatedNginx(t *testing.T) (front string) {
 	template := printed.Block(t, "guide-deployment.md", "listen 8001", "8001", front)
 	assert.Equal(t, nil, os.WriteFile(dir+"/nginx.tmpl", []byte(template), 0o644))
 	t.Cleanup(func() { stopNginx(t, dir) })
-	cmd := exec.Command("sh", "-ec", printed.Block(t, "guide-deployment.md", "doozer template", "-t 5", "-t 300"))
+	cmd := exec.Command("sh", "-ec", printed.Block(t, "guide-deployment.md", "exec doozer template", "-t 5", "-t 300"))
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), s.User.Env()...)
 	startCommand(t, "proxy.sh", cmd)
 	return front
@@ -163,7 +163,7 @@ func (s *site) startPrometheus(t *testing.T, page string, replacements ...string
 // startScraper starts a Prometheus that scrapes the service.
 func (s *site) startScraper(t *testing.T) caller {
 	t.Helper()
-	api := s.startPrometheus(t, "resolvers.md", "/etc/prometheus/discovery-secret", writeConfig(t, s.secret), "10s", "1s")
+	api := s.startPrometheus(t, "dns.md", "/etc/prometheus/discovery-secret", writeConfig(t, s.secret), "10s", "1s")
 	return caller{"Prometheus", func() (servers []string, _ error) {
 		body, err := fetch(api + "targets?state=active")
 		if err != nil {

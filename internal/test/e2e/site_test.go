@@ -46,11 +46,11 @@ func startSite(t *testing.T) *site {
 	testenv.NeedsLoopbackRange(t)
 	s := &site{Cluster: testcluster.ForTest(t, testcluster.Config{
 		Ports:    []string{"-dns"},
-		Settings: []string{printed.Block(t, "services.md", "dns-user =")},
+		Settings: []string{printed.Block(t, "dns.md", "dns-user =")},
 		Rights:   []string{"read /services/web/**", "write /app/**"},
 	})}
 	login, errs, _ := runs(t, s.Admin.Env(), "", "sh", "-c",
-		printed.Block(t, "services.md", "user add", " -save discovery.client", ""))
+		printed.Block(t, "dns.md", "user add", " -save discovery.client", ""))
 	_, err := fmt.Sscanf(login, "discovery:%s", &s.secret)
 	assert.Equal(t, nil, err, errs)
 	s.admin, err = s.Admin.Dial(timed(t))

@@ -49,29 +49,34 @@ func TestConfigurationStory(t *testing.T) {
 	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	const page, askService = "guide-configuration.md", "curl -s 127.0.0.1:8000"
 	s := newAdminShell(t)
-	const listCanary, listCrashing = "doozer watchers /canary/shop", "doozer watchers /prod/shop | grep crash.py"
-	s.alsoAwaited = []string{askService, listCanary, listCrashing}
+	const listCrashing = "doozer watchers /prod/shop | grep crash.py"
+	s.alsoAwaited = []string{askService, listCrashing}
 	s.save("stage.sh", printed.Block(t, page, "to promote"))
 	s.save("promote.sh", printed.Block(t, page, "doozer cp"))
 	s.save("app.py", printed.Block(t, page, "def application"))
-	s.save("serve.sh", printed.Block(t, page, "gunicorn"))
+	s.save("serve.sh", printed.Block(t, page, "--bind 127.0.0.1:8000"))
+	s.save("canary.sh", printed.Block(t, page, "SHOP=/canary/shop"))
 	s.prepare(`unset "${!GIT_@}" XDG_CONFIG_HOME; export HOME=$PWD # so that git sees only this repository
 		git init; git config user.name Ann; git config user.email ann@example.com`)
 	s.prepare(printed.Block(t, page, "user add") + printed.Block(t, page, "mkdir config"))
 
-	story := steps(readFile(t, docs+page))
+	// A wait ends at the first rejection, which can come before that of the other worker.
+	story := steps(strings.ReplaceAll(readFile(t, docs+page), "2 of 2 mirrors reject", "… of 2 mirrors reject…"))
 	served := slices.IndexFunc(story, func(st step) bool { return st.command == askService })
 	assert.T(t, served > 0, story)
 	s.tell(story[:served])
 	source := filepath.Dir(s.inRepository("client/python/src/doozer"))
 	python := "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='" + source + "' "
-	s.do(step{command: python + "sh serve.sh >serve.log 2>&1 &"})
+	serve := func(script, dir string) {
+		s.do(step{command: python + "sh " + script + " >" + script + ".log 2>&1 &"})
+		countWorkers := "doozer watchers -each " + dir + " | grep -c ' current '"
+		s.alsoAwaited = append(s.alsoAwaited, countWorkers)
+		s.do(step{countWorkers, "2"})
+	}
+	serve("serve.sh", "/prod/shop")
 	canary := slices.IndexFunc(story, func(st step) bool { return strings.HasPrefix(st.command, "doozer cp -wait") })
 	s.tell(story[served:canary])
-	s.prepare("mkdir canary; cp app.py app.client canary")
-	s.do(step{command: "(cd canary; " + python + "SHOP=/canary/shop DOOZER_CLIENT_FILE=app.client " +
-		"exec python3 -c 'import app, signal; signal.pause()') >canary.log 2>&1 &"})
-	s.do(step{listCanary, "…\n… current …"})
+	serve("canary.sh", "/canary/shop")
 	s.tell(story[canary:])
 
 	// A hotfix is discarded with the revision in the error.
@@ -96,6 +101,14 @@ func TestConfigurationStory(t *testing.T) {
 		echo '{"greeting": 5}' >config/app.json; sh stage.sh; doozer undo -f /staging/shop`)
 	s.do(step{"sh stage.sh; echo $?", "…\n5"})
 	s.prepare(`echo '{"greeting": 5, "sale": true}' >config/app.json; sh stage.sh`)
+}
+
+func TestWatchersStory(t *testing.T) {
+	t.Parallel()
+	testenv.NeedsTool(t, "jq")
+	s := newAdminShell(t)
+	s.alsoAwaited = []string{"doozer watchers /config/shop"}
+	s.tell(steps(readFile(t, docs+"watchers.md")))
 }
 
 func TestUndoStory(t *testing.T) {

@@ -44,7 +44,7 @@ func TestConfigurationGuide(t *testing.T) {
 	g.run(0, "git init ..; git config user.name Ann; git config user.email ann@example.com")
 	g.run(exitUnconfirmed, g.block("mkdir config")+"echo x >config/obsolete; git add config; git commit -m More; "+stageAndPromote,
 		"nobody follows")
-	g.addService(g.block("gunicorn --preload"), 2)
+	g.addService(g.block("--bind 127.0.0.1:8000"), 2)
 	g.addService(g.find("`(env [^`]*)`", "node service.mjs"), 1)
 	g.addService(g.find("`(env [^`]*)`", "./service"), 1)
 	g.restart("hello")

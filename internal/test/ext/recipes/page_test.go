@@ -22,14 +22,13 @@ const page = webtest.Repository + "/doc/recipes.md"
 func TestPageShowsAndLinksPrograms(t *testing.T) {
 	text := webtest.ReadFile(t, page)
 	files := require.Value(filepath.Glob(webtest.Repository + "/" + examples + "*/*.*"))(t)
-	files = append(files, webtest.Repository+"/internal/test/ext/recipes/grpcclient/main.go")
 	indent, programs := regexp.MustCompile(`(?m)^[ \t]+`), ""
 	for _, file := range files {
 		require.Contains(t, text, "]("+require.Value(filepath.Rel(filepath.Dir(page), file))(t)+")")
 		programs += webtest.ReadFile(t, file)
 	}
-	blocks := regexp.MustCompile("(?s)```(?:python|go)(\n.*?)```").FindAllStringSubmatch(text, -1)
-	assert.Equal(t, strings.Count(text, "](examples/recipes/")/len(languages)+1, len(blocks))
+	blocks := regexp.MustCompile("(?s)```python(\n.*?)```").FindAllStringSubmatch(text, -1)
+	assert.Equal(t, strings.Count(text, "](examples/recipes/")/len(languages), len(blocks))
 	for _, block := range blocks {
 		if !strings.Contains(indent.ReplaceAllString(programs, ""), indent.ReplaceAllString(block[1], "")) {
 			t.Errorf("no program has this code of doc/recipes.md:%s", block[1])
@@ -37,15 +36,19 @@ func TestPageShowsAndLinksPrograms(t *testing.T) {
 	}
 }
 
-// The page's three ways to escape a name give the same valid name.
+// The gRPC client needs a module that the main one lacks, so it is not in doc/examples, and the page has all of it.
+func TestPageHasWholeGRPCClient(t *testing.T) {
+	require.Contains(t, webtest.ReadFile(t, page), "```go\n"+webtest.ReadFile(t, "grpcclient/main.go")+"```\n")
+}
+
+// The page's expression for Python, and its corrections for Go and JavaScript, give the same valid name.
 func TestEscapedNames(t *testing.T) {
 	testenv.NeedsTool(t, "python3", "node")
 	const (
-		inGo     = `strings.NewReplacer("+", "%20", "~", "%7E").Replace(url.QueryEscape(name))`
 		inPython = `urllib.parse.quote(name, safe="").replace("~", "%7E")`
 		inScript = `encodeURIComponent(name).replace(/[!'()*~]/g, (c) => "%" + c.charCodeAt(0).toString(16).toUpperCase())`
 	)
-	for _, code := range []string{inGo, inPython, inScript} {
+	for _, code := range []string{inPython, "url.QueryEscape", "encodeURIComponent", "!'()*~"} {
 		require.Contains(t, webtest.ReadFile(t, page), "`"+code+"`")
 	}
 

@@ -128,7 +128,7 @@ func TestSetupUnderSystemd(t *testing.T) {
 	t.Parallel()
 	h := bootHosts(t, 4, debsIn(t, *packages, "doozer"))
 	h.at["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
-	lines := guideCommands(t, "Start", "Backup and alerts")
+	lines := guideCommands(t, "Start", "The backup")
 	assert.T(t, len(lines) <= 8, lines)
 	for _, line := range lines {
 		if line == "sudo doozer status" { // the nodes bootstrap the cluster
@@ -158,7 +158,7 @@ func TestSetupUnderSystemd(t *testing.T) {
 	assert.Equal(t, node+" UnitFileState=enabled", h.at[firstHost].show("MainPID,UnitFileState"))
 
 	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
-	h.expect(true, guideCommands(t, "Backup and alerts", "If join refuses")[0], "has the tree on disk")
+	h.expect(true, guideCommands(t, "The backup", "Automate the setup")[0], "has the tree on disk")
 	assert.T(t, !strings.Contains(h.at["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
 	h.expect(true, "ssh 10.0.0.4 sudo doozer get /web/greeting <prod.cluster", "hello")
 	h.checkDailyChanges(t)

@@ -271,7 +271,7 @@ func (l *life) loseFile() {
 }
 
 func (l *life) rotate() {
-	section := readPage(l.t, "security.md").section(l.t, "Rotate the secrets and the CA")
+	section := readPage(l.t, "maintenance.md").section(l.t, "Rotate the secrets and the CA")
 	steps := regexp.MustCompile(`doozerd rotate \w+ prod.cluster`).FindAllString(section, -1)
 	assert.Equal(l.t, 3, len(steps))
 	last := l.Machines[5].Addr

@@ -21,7 +21,10 @@ func TestUsersByHand(t *testing.T) {
 	testenv.NeedsTool(t, "bash")
 	cluster, dir := testcluster.ForTest(t, testcluster.Config{Members: 1}), t.TempDir()
 	commandWithOutput := regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$\n].*\n)*)`)
-	steps := commandWithOutput.FindAllStringSubmatch(readPage(t, "security.md").text, -1)
+	maintenance := readPage(t, "maintenance.md")
+	text := readPage(t, "security.md").text +
+		maintenance.section(t, "Replace a client file") + maintenance.section(t, "Refresh a client file")
+	steps := commandWithOutput.FindAllStringSubmatch(text, -1)
 	assert.T(t, len(steps) >= 20, len(steps))
 
 	for _, step := range steps {

@@ -32,7 +32,7 @@ const maxCrashBytes = 16 << 10
 // Log passes two lines to log: the panic, and then the change.
 func (c *Crash) Log(log func(msg string, args ...any)) {
 	log("panic", "why", c.Panic, "stack", c.Stack)
-	log("the node ends, because of a bug in applying a change: see doozer help doc/recover.md#nodes-crash-at-a-change",
+	log("the node ends, because of a bug in applying a change: see doozer help doc/recover-rare.md#nodes-crash-at-a-change",
 		"rev", c.Rev, "paths", c.Paths, "more_paths", c.Omitted, "authors", c.Authors)
 }
 

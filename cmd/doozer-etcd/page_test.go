@@ -46,7 +46,7 @@ func TestPage(t *testing.T) {
 	etcd, node, empty := startEtcd(t), "", ""
 	var server *testcluster.Process
 	start := func(line, cluster string) *testcluster.Process {
-		line = strings.NewReplacer("./bin/", "", "127.0.0.1:2379", addr, "10.0.0.5:2379", etcd,
+		line = strings.NewReplacer("127.0.0.1:2379", addr, "10.0.0.5:2379", etcd,
 			"/var/lib/etcd", filepath.Join(folder, "etcd"), "etcdctl --user",
 			"etcdctl --endpoints "+addr+" --user").Replace(line)
 		cmd := exec.Command("sh", "-c", "exec "+line)

@@ -57,7 +57,7 @@ func isMountPoint(dir string) bool {
 func stayIdle(ctx context.Context, stderr io.Writer) {
 	fmt.Fprintln(stderr, "doozerd is idle: no node runs here until it starts without -idle")
 	fmt.Fprintln(stderr, "With the Helm chart, upgrade with --set idle=false, and delete the idle pods: "+
-		"doozer help doc/kubernetes.md#restore")
+		"doozer help doc/kubernetes-runbook.md#restore")
 	<-ctx.Done()
 }
 

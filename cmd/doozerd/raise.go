@@ -57,7 +57,7 @@ func (opt *options) raiseRevisions(
 			longlease.Lease, notEnded))
 	}
 	result := "Nothing was changed: the cluster has met no side with higher revisions.\n" +
-		"If a side was erased before they met, see doozer help doc/recover.md#raise-the-revisions\n"
+		"If a side was erased before they met, see doozer help doc/recover-rare.md#raise-the-revisions\n"
 	switch {
 	case err != nil:
 		return err

@@ -80,12 +80,12 @@ groups:
         annotations:
           steps: doozer help doc/
             {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
-            {{ or (. | first | label "section") "recover.md#the-trees-differ" }}
-            {{- else -}} recover.md#the-trees-differ {{- end }}
+            {{ or (. | first | label "section") "recover-rare.md#the-trees-differ" }}
+            {{- else -}} recover-rare.md#the-trees-differ {{- end }}
           runbook_url: file:///usr/share/doc/doozer/doc/
             {{- with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
-            {{ or (. | first | label "section") "recover.md#the-trees-differ" }}
-            {{- else -}} recover.md#the-trees-differ {{- end }}
+            {{ or (. | first | label "section") "recover-rare.md#the-trees-differ" }}
+            {{- else -}} recover-rare.md#the-trees-differ {{- end }}
           summary: >-
             {{ with printf "doozerd_health_info{job=%q,cause=%q}" $labels.job $labels.cause | query -}}
             {{ . | first | label "state" }}: {{ . | first | label "why" }}

@@ -34,10 +34,10 @@ var (
 	causeNoMajority    = Cause{"no-majority", runbook + "quorum-is-lost"}
 	causeNotDurable    = Cause{"not-durable", runbook + "writes-are-not-saved"}
 	causeConflict      = Cause{"conflict", runbook + "two-clusters-have-met"}
-	causeDiffers       = Cause{"differs", runbook + "the-trees-differ"}
-	causeUnconfirmed   = Cause{"unconfirmed", runbook + "a-node-has-given-up-its-tree"}
-	causeContradiction = Cause{"contradiction", runbook + "a-log-entry-has-two-values"}
-	causeRevisions     = Cause{"revisions", runbook + "raise-the-revisions"}
+	causeDiffers       = Cause{"differs", "recover-rare.md#the-trees-differ"}
+	causeUnconfirmed   = Cause{"unconfirmed", "recover-rare.md#a-node-has-given-up-its-tree"}
+	causeContradiction = Cause{"contradiction", "recover-rare.md#a-log-entry-has-two-values"}
+	causeRevisions     = Cause{"revisions", "recover-rare.md#raise-the-revisions"}
 	causeStuck         = Cause{"stuck", runbook + "find-your-case"}
 	causeCertificate   = Cause{"certificate", runbook + "a-certificate-expires"}
 	causeRotation      = Cause{"rotation", "security.md#rotate-the-secrets-and-the-ca"}
@@ -49,7 +49,7 @@ var (
 	causeUncallable    = Cause{"uncallable", runbook + "a-member-is-cut-off"}
 	causeRestarts      = Cause{"restarts", runbook + "a-member-keeps-restarting"}
 	causeMixed         = Cause{"mixed", runbook + "the-addresses-lead-to-different-clusters"}
-	causeLoss          = Cause{"loss", runbook + "acknowledged-writes-are-missing"}
+	causeLoss          = Cause{"loss", "recover-rare.md#acknowledged-writes-are-missing"}
 	causeJournalFails  = Cause{"journal-fails", runbook + "a-journal-fails"}
 	causeJournalBehind = Cause{"journal-behind", runbook + "a-journal-fails"}
 	causeNoJournal     = Cause{"no-journal", "durability.md#add-data-directories"}

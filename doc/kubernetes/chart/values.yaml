@@ -1,6 +1,6 @@
 # See "doozer help doc/kubernetes.md".
 
-# 3 or 5. Three nodes survive the loss of one, and five the loss of two.
+# The number of nodes, 3 or 5. To change it later: "doozer help doc/kubernetes-runbook.md#change-the-number-of-nodes".
 replicaCount: 3
 
 # The name of the objects. Without it, that is the name of the release, followed by -doozer unless it contains that word.
@@ -41,14 +41,15 @@ secrets:
   # Without secrets, every pod can read and write everything.
   enabled: true
   # A Secret with the keys DOOZER_RWSECRET and DOOZER_ROSECRET. Without it, the chart creates one, and never changes or deletes it.
-  # Argo CD and "helm template" need this value from their second run on: see "doozer help doc/kubernetes.md#secrets".
+  # Argo CD and "helm template" need this value from their second run on:
+  # see "doozer help doc/kubernetes.md#argo-cd-and-helm-template".
   existingSecret: ""
   # Start even if existingSecret or one of its keys is missing. The cluster is open then.
   optional: false
 
 tls:
   # Without this value, a new cluster has TLS, and an existing one keeps what it has. A change needs downtime.
-  # Argo CD and "helm template" cannot see the cluster, so they need this value or existingSecret.
+  # Argo CD, "helm template" and a plain --dry-run cannot see the cluster, so they need this value or existingSecret.
   # So does an installation that finds the claims of an earlier one, but not its TLS Secret.
   # enabled: true
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. Without it, the chart creates one that is valid for 10 years.
@@ -84,7 +85,7 @@ etcd:
     resources:
       requests: {cpu: 100m, memory: 256Mi}
 
-# Each node's data directory, which needs 8/3 times the size of the tree, plus 2 GB. Immutable after the installation.
+# Each node's data directory. Immutable after the installation. For the size, see "doozer help doc/limits.md#disk".
 persistence:
   size: 10Gi
   storageClass: ""  # the default class
@@ -97,7 +98,7 @@ persistence:
 # A continuous backup in the pod NAME-backup-0, on a volume of its own.
 backup:
   enabled: false
-  # The backup keeps 30 days, or as much as fits into two thirds of this size: see "doozer help doc/backup.md".
+  # The backup uses up to two thirds of this size. For its retention, see "doozer help doc/backup.md".
   # These two values are immutable while the backup is enabled.
   size: 30Gi
   storageClass: ""  # that of persistence

@@ -164,6 +164,12 @@ const (
 // awaited matches commands that need no sleep before them, since typeDrill waits for a condition.
 var awaited = regexp.MustCompile(`^doozer get /config/| -force-quorum `)
 
+// readDrills returns the runbook, with each drill as a section.
+func readDrills(t *testing.T) *page {
+	t.Helper()
+	return &page{text: strings.ReplaceAll(readPage(t, "recover.md").text, "\n### ", "\n## ")}
+}
+
 // typeDrill adds all commands of the drill. Three nodes are started, killed and restarted. With a
 // backup, two of them fail permanently, and then all three.
 func typeDrill(t *testing.T, y *typist) {
@@ -205,10 +211,10 @@ func typeDrill(t *testing.T, y *typist) {
 		}
 	}
 
-	start := readPage(t, "try.md").prompted(t)
-	last := len(start) - 1
-	assert.T(t, strings.HasPrefix(start[last], "kill $B $N1 $N2 $N3"), start[last]) // the drill needs them
-	note(start[:last])
+	lesson, _, found := strings.Cut(readPage(t, "try.md").text, "\n## Clean up\n") // the drills need the nodes
+	assert.T(t, found)
+	start := (&page{text: lesson}).prompted(t)
+	note(start)
 	for _, node := range []string{"1", "2", "3"} {
 		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})
 		note(start[slices.IndexFunc(start, func(line string) bool {
@@ -217,20 +223,22 @@ func typeDrill(t *testing.T, y *typist) {
 		note([]string{"doozer members"})
 	}
 
-	drills := &page{text: strings.ReplaceAll(readPage(t, "try.md").text, "\n### ", "\n## ")}
-	for _, heading := range []string{"Drills", "Bad data", "One disk dies", "Two machines are lost"} {
+	drills := readDrills(t)
+	for _, heading := range []string{
+		"Drills", "Drill 1: bad data", "Drill 2: one disk dies", "Drill 3: two machines are lost",
+	} {
 		note(drills.commands(t, heading))
 	}
 	note([]string{"wait $D", "doozer members", "doozer status 2>&1"})
 
 	// The runbook compares two nodes. As on a node's machine, the login is in a default client file.
 	compare := printed.Block(t, "recover-rare.md", "odd.jsonl",
-		"10.0.0.3", "127.0.0.1:8048", "10.0.0.1", "127.0.0.1:8046", "\n", " && ")
+		"10.0.0.3", "127.0.0.1:8058", "10.0.0.1", "127.0.0.1:8056", "\n", " && ")
 	note([]string{"(cp node3/client .doozer-client; unset DOOZER_CLIENT_FILE; export HOME=$PWD; " +
 		compare + "cat odd.jsonl)"})
 
 	// The runbook also restores the snapshot of a survivor. The backup has to follow that cluster.
-	restore := drills.commands(t, "All machines are lost")
+	restore := drills.commands(t, "Drill 4: all machines are lost")
 	note([]string{"kill -9 $N1 $N3", "doozer-backup snapshot -local -o nodes.snap", "kill -9 $N2",
 		"rm -r node1/data node2/data node3/data", "doozerd -config node1/doozerd.conf -restore-journal nodes.snap"})
 	note(restore[slices.IndexFunc(restore, func(line string) bool { return strings.HasSuffix(line, "N1=$!") }):])
@@ -254,6 +262,9 @@ func TestFireDrill(t *testing.T) {
 		"doozer-backup show nodes.snap '/config/**'",
 		"doozer walk '/ctl/origin'", "doozer get -r 16400 /config/precious",
 		"doozer-backup status -d backup && echo well", "echo new | doozer set /config/precious 99999")
+	for _, line := range readDrills(t).commands(t, "After the drills") {
+		y.lines = append(y.lines, strings.Replace(line, "rm -r ", "ls -d ", 1)) // a failed test prints the logs
+	}
 
 	shown := y.run()
 	defer func() {
@@ -289,6 +300,7 @@ func TestFireDrill(t *testing.T) {
 	assert.T(t, strings.Contains(after(t, shown, "get -r 16400", 1), "too late"))
 	assert.T(t, strings.Contains(after(t, shown, "status -d backup && echo well", 1), "well"))
 	assert.T(t, strings.Contains(after(t, shown, "set /config/precious 99999", 1), client.ErrRevMismatch.Error()))
+	assert.T(t, !strings.Contains(after(t, shown, "ls -d ", 1), "ls: "))
 }
 
 // awaitJournals returns when no program writes the journals in the folders of dir any longer, since

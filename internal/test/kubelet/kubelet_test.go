@@ -1,5 +1,5 @@
-// Package kubelet_test runs the commands of doc/kubernetes.md under a real kubelet, and those of
-// doc/install.md under podman. "make kubelet" starts it.
+// Package kubelet_test runs the commands of doc/kubernetes.md and doc/kubernetes-runbook.md under a real
+// kubelet, and those of doc/install.md under podman. "make kubelet" starts it.
 package kubelet_test
 
 import (
@@ -69,7 +69,7 @@ func testUpgrade(r release) {
 	pods := r.run("kubectl get pods -o jsonpath={..containers}")
 	assert.Equal(r.t, []int{3, 3}, []int{strings.Count(pods, "doozer:latest"), strings.Count(pods, "DOOZERD_HIST")})
 
-	r.run(r.printed("delete secret doozer-tls"))
+	r.run(r.runbook("delete secret doozer-tls"))
 	r.awaitReady()
 	r.checkWell(3)
 	r.checkFiles(paths)
@@ -122,12 +122,12 @@ func testEvictions(r release) {
 func testScale(r release) {
 	r.install()
 	programs := r.startPrograms(byService)
-	r.run(r.printed("--replicas=5"))
+	r.run(r.runbook("--replicas=5"))
 	r.checkWell(5)
 
 	// These begin at the pods that will go, or may do so.
 	programs = append(programs, r.startPrograms(byService, "doozer-4.doozer,doozer-3.doozer,"+byNames)...)
-	r.run(r.printed("--replicas=3"))
+	r.run(r.runbook("--replicas=3"))
 	r.checkWell(3)
 	r.checkUndisturbed(programs)
 }
@@ -139,7 +139,7 @@ func testNewVolume(r release) {
 	const volume = "kubectl get pvc journal-doozer-1 -o jsonpath={.spec.volumeName}"
 	before := r.run(volume)
 	r.checkWell(3)
-	r.run(r.printed("pvc/journal-doozer-1"))
+	r.run(r.runbook("pvc/journal-doozer-1"))
 	r.awaitReady()
 	require.Contains(r.t, r.run("kubectl logs doozer-1"), "returned to its slot")
 	r.run("kubectl delete pod doozer-2")
@@ -168,9 +168,9 @@ func testRestore(r release) {
 		for i in 1 2 3 4 5; do ` + inPod + "doozer cp /large /large$i; done") // more than the pipes hold
 	r.awaitInBackup("/web/last")
 	r.run(`cd "$HOME"; ` + r.printed(">doozer.new"))
-	restore := r.printed("-restore-journal")
+	restore := r.runbook("-restore-journal")
 	r.refuses(restore, "a node runs")
-	setAside, compare := r.printed("-set-aside"), `cd "$HOME"; `+r.printed("snapshot -local")
+	setAside, compare := r.runbook("-set-aside"), `cd "$HOME"; `+r.runbook("snapshot -local")
 	r.refuses(setAside, "a node runs")
 	require.Contains(r.t, r.run(compare+"doozer-backup show nodes.* /web/last"), "/web/last")
 
@@ -179,7 +179,7 @@ func testRestore(r release) {
 	r.awaitRunning("doozer-backup-0")
 
 	r.refuses(compare, " files, ") // it shows the backup, and no node has data
-	r.run(r.printed("idle=true"))
+	r.run(r.runbook("idle=true"))
 	r.awaitRunning("doozer-0", "doozer-1", "doozer-2")
 	r.run(setAside)
 	r.refuses(strings.Replace(restore, "|", "| head -c 2000 |", 1), "-restore-journal") // a broken connection
@@ -190,7 +190,7 @@ func testRestore(r release) {
 	aside := regexp.MustCompile(`/journal/discarded-\S+Z`).FindString(r.run(setAside))
 	require.Contains(r.t, r.run(inPod+"doozer-backup show /web/last -d "+aside), "/web/last")
 	r.run(restore)
-	r.run(r.printed("idle=false"))
+	r.run(r.runbook("idle=false"))
 	r.refuses("helm rollback doozer", "has idle=true")
 	r.run("helm rollback doozer 2")
 	r.checkWell(3)
@@ -221,7 +221,7 @@ func testForcedQuorum(r release) {
 		kubectl scale statefulset doozer --replicas=3`)
 	r.awaitRunning("doozer-1", "doozer-2")
 
-	force := strings.TrimSpace(r.printed("-force-quorum"))
+	force := strings.TrimSpace(r.runbook("-force-quorum"))
 	r.await("{ "+force+"; } 2>&1 || true", "confirm with -yes") // the survivor first has to miss the others
 	plan := r.run(force + " -yes")
 	require.Contains(r.t, plan, "ends at revision")

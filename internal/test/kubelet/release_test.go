@@ -57,6 +57,12 @@ func (r release) printed(marker string, replacements ...string) string {
 	return printed.Block(r.t, "kubernetes.md", marker, replacements...)
 }
 
+// runbook returns a block of the chart's runbook: see printed.Block.
+func (r release) runbook(marker string) string {
+	r.t.Helper()
+	return printed.Block(r.t, "kubernetes-runbook.md", marker)
+}
+
 // install installs the chart, and creates the programs' user.
 func (r release) install() {
 	r.t.Helper()

@@ -28,7 +28,7 @@ func TestBadValues(t *testing.T) {
 	k.helm("lint --strict chart")
 	policy := k.helm(renderChart + "--set admissionPolicy=true,settings.data-dir=/journal/data," +
 		"settings.listen=0.0.0.0:8046,settings.http=:8080,settings.peers=doozer-0.doozer.prod") // these work
-	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes.md#change-the-number-of-nodes"), policy)
+	assert.T(t, strings.Contains(policy, "first: doozer help doc/kubernetes-runbook.md#change-the-number-of-nodes"), policy)
 	const ownTLS = "tls.enabled=true,tls.existingSecret=own,"
 	for values, cause := range map[string]string{
 		"replicaCount=4":                              "replicaCount",

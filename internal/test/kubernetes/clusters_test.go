@@ -212,11 +212,15 @@ func (k *tools) createCertificate(name string, files secure.Files) {
 		"--from-file=tls.crt="+files.Cert, "--from-file=tls.key="+files.Key)
 }
 
-// inManual returns all texts in doc/kubernetes.md that match a regular expression, each with its
-// groups.
+// inManual returns all texts in the pages about the chart that match a regular expression, each with
+// its groups.
 func (c *pods) inManual(expression string) [][]string {
 	c.t.Helper()
-	found := regexp.MustCompile(expression).FindAllStringSubmatch(readFile(c.t, "../../../doc/kubernetes.md"), -1)
+	var found [][]string
+	pattern := regexp.MustCompile(expression)
+	for _, page := range []string{"kubernetes.md", "kubernetes-runbook.md", "moving.md"} {
+		found = append(found, pattern.FindAllStringSubmatch(readFile(c.t, "../../../doc/"+page), -1)...)
+	}
 	assert.T(c.t, len(found) > 0, expression)
 	return found
 }

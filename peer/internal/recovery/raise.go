@@ -57,7 +57,7 @@ func PlanRaise(own Reply, replies []Reply) (nodes []Reply, err error) {
 		return nil, nil
 	case witness >= 0:
 		return nil, fmt.Errorf("%s reports that the trees differ, and a recovery could spread the wrong one: "+
-			"first follow doozer help doc/recover.md#the-trees-differ", replies[witness].Addr)
+			"first follow doozer help doc/recover-rare.md#the-trees-differ", replies[witness].Addr)
 	case own.State.Fast:
 		return nil, errors.New("a recovery can lose writes in the fast mode: first run doozer put " + ctl.Durable + " true")
 	}

@@ -81,7 +81,7 @@
 {{- /* Pods that disappear keep their slots. With three of five members left, the next restart would stop all writes. */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- if ne (int .spec.replicas) (int $v.replicaCount) }}
-    {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: doozer help doc/kubernetes.md#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas)) }}
+    {{- fail (printf "replicaCount is %d, but the StatefulSet %s has %d pods. Change the members first: doozer help doc/kubernetes-runbook.md#change-the-number-of-nodes" (int $v.replicaCount) $name (int .spec.replicas)) }}
   {{- end }}
 
   {{- /*
@@ -99,7 +99,7 @@
   {{- /* The claims outlive a release, and with them the members. */}}
   {{- range untilStep (int $v.replicaCount) 5 1 }}
     {{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "journal-%s-%d" $name .) }}
-      {{- fail (printf "replicaCount is %d, but the claim %s is from a cluster of five. Set replicaCount=5, or delete the claim if its member was removed: doozer help doc/kubernetes.md#change-the-number-of-nodes" (int $v.replicaCount) .metadata.name) }}
+      {{- fail (printf "replicaCount is %d, but the claim %s is from a cluster of five. Set replicaCount=5, or delete the claim if its member was removed: doozer help doc/kubernetes-runbook.md#change-the-number-of-nodes" (int $v.replicaCount) .metadata.name) }}
     {{- end }}
   {{- end }}
 {{- end }}

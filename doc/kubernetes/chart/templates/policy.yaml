@@ -26,7 +26,7 @@ spec:
       expression: oldObject.metadata.?annotations[?'doozer/allow-outage'].orValue('') == string(oldObject.metadata.generation)
   validations:
     - expression: object.spec.replicas == oldObject.spec.replicas
-      message: "the number of pods differs. Change the members first: doozer help doc/kubernetes.md#change-the-number-of-nodes"
+      message: "the number of pods differs. Change the members first: doozer help doc/kubernetes-runbook.md#change-the-number-of-nodes"
     - expression: >-
         object.spec.template == oldObject.spec.template || variables.ready != oldObject.spec.replicas / 2 + 1 ||
         variables.atFirstPod || variables.allowed

@@ -1,6 +1,6 @@
 // Package patroni tests doozer-etcd with Patroni, which keeps a PostgreSQL cluster available.
 // Patroni elects the primary by keys and leases of etcd. The test runs the settings of
-// doc/etcd.md. It kills and pauses hosts and Doozer's nodes while clients write.
+// doc/patroni.md. It kills and pauses hosts and Doozer's nodes while clients write.
 package patroni
 
 import (

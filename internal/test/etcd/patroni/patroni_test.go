@@ -22,7 +22,7 @@ import (
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
-const guide = "etcd.md"
+const guide = "patroni.md"
 
 // The guide's settings that decide how long a failover takes.
 const (

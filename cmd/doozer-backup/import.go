@@ -31,7 +31,7 @@ func importVerb() verb {
   can be repeated.
 - If a path would be too long, nothing is written. TTLs start again.
 - With -to, nothing is written if a copy would leave a user's denial, as in
-  "doozer cp". See "doozer help doc/security.md#move-denied-files".
+  "doozer cp". See "doozer help doc/security-reference.md#move-denied-files".
 - Exit status 5: there were conflicts, or a file would be exposed. 65: the
   snapshot is damaged, and its readable part was written. 66: the journal lacks
   that time. Otherwise that of the first failed write.

@@ -100,7 +100,7 @@ func (cfg *runConfig) addRunFlags(fs *flag.FlagSet) {
 	fs.Var((*duration)(&cfg.snapshotAge), "snapshot-age", "write a snapshot after this `time`")
 	fs.Var((*duration)(&cfg.keep.Age), "keep-age", "retain history for this `time`; 0: unlimited")
 	fs.Var(&cfg.keepRevs, "keep-revs", "retain `N` revisions; 0: unlimited")
-	fs.Var(&cfg.keepSize, "keep-size", "retain at most this `size`, as in 10GB; below 50kB it needs a unit; 0: unlimited")
+	fs.Var(&cfg.keepSize, "keep-size", "retain at most this `size`, with a unit, as in 10GB; 0: unlimited")
 	fs.Var(&cfg.mode, "mode", "the `mode` of new files, as in 640 (default: 600)")
 	fs.StringVar(&cfg.listen, "listen", "", "serve /metrics and /status at this `address`")
 	fs.StringVar(&cfg.report, "report", "",

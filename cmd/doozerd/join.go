@@ -75,7 +75,7 @@ func (v *joinVerb) run(ctx context.Context, args []string, stdout, stderr io.Wri
 	}
 	plan, err := v.makePlan(ctx, args[0])
 	if err = cmp.Or(context.Cause(ctx), err); err != nil { // after a signal, the checks may be incomplete
-		return fmt.Errorf("%w\nNothing was changed: see doozer help doc/production.md#if-join-refuses", err)
+		return fmt.Errorf("%w\nNothing was changed: see doozer help doc/troubleshooting.md#if-join-refuses", err)
 	}
 
 	changed := v.machine.Changed(plan)

@@ -98,7 +98,7 @@ func (c *ClientFile) Explain(err error, addr string) error {
 	switch {
 	case c.File != nil && len(c.File.CAs) > 0 && errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w (the client file %s is for another cluster, or has missed a new CA: "+
-			"doozer help doc/security.md#refresh-a-client-file)", err, c.File.Path)
+			"doozer help doc/maintenance.md#refresh-a-client-file)", err, c.File.Path)
 	case !c.hasSecret() || !errors.Is(err, client.ErrPermission):
 		return Explain(err, addr)
 	case errors.Is(err, client.ErrWrongSecret):

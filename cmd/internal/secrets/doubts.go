@@ -37,7 +37,7 @@ var (
 // checkMeant returns an error if the secret in a node's variable is a mistake that leaves the cluster
 // unprotected. An old secret passes, so that a running cluster can rotate such a secret away.
 func checkMeant(variable, secret string) error {
-	const replace = "If nodes run with this secret, rotate it: doozer help doc/security.md#rotate-a-secret"
+	const replace = "If nodes run with this secret, rotate it: doozer help doc/maintenance.md#rotate-the-secrets-and-the-ca"
 	switch later := joinedSecret().FindStringSubmatch(secret); {
 	case strings.HasSuffix(variable, "_OLD"), variable == secretenv.UserVariable:
 	case later != nil:

@@ -435,8 +435,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          steps: doozer help doc/mirrors.md#when-programs-reject-a-change
-          runbook_url: file:///usr/share/doc/doozer/doc/mirrors.md#when-programs-reject-a-change
+          steps: doozer help doc/watchers.md#when-programs-reject-a-change
+          runbook_url: file:///usr/share/doc/doozer/doc/watchers.md#when-programs-reject-a-change
           summary: "{{ $value }} of the mirrors reject their files, so their programs ignore changes, and may fail to restart"
           cure: "run doozer watchers / for the programs and their errors, and correct or undo the change"
 

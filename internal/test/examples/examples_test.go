@@ -64,13 +64,13 @@ func TestThreeNodes(t *testing.T) {
 	newShell(t).onThreeNodes(steps(readFile(t, docs+"try.md")))
 }
 
-// The section on DNS works on the cluster of try.md. So do the counterparts of Consul's definition,
+// The page on DNS works on the cluster of try.md. So do the counterparts of Consul's definition,
 // commands and names.
 func TestDNSOnThreeNodes(t *testing.T) {
 	testenv.NeedsTool(t, "dig", "python3")
 	t.Parallel()
 	start, _, _ := strings.Cut(readFile(t, docs+"try.md"), "\n## Failover\n")
-	_, dns, _ := strings.Cut(readFile(t, docs+"services.md"), "\n## DNS\n")
+	dns := readFile(t, docs+"dns.md")
 	const byTag = "dig +short @127.0.0.1 -p 8052 _web._eu.doozer"
 	s := newShell(t)
 	s.alsoAwaited = []string{byTag}
@@ -122,25 +122,38 @@ func TestConfig(t *testing.T) {
 	assert.T(t, len(at) >= 4, at)
 }
 
-// TestQuotes compares the code in goPage with the programs. The section of an example quotes the
-// programs of its folder. The first two sections have whole programs, which internal/test/e2e runs.
+// TestQuotes compares the code in goPage and in the examples' page with the programs. Each section
+// quotes the programs of one folder. Whole programs and the test fixture run in tests of their own.
 func TestQuotes(t *testing.T) {
-	sections := strings.Split(readFile(t, goPage), "\n## ")[1:]
-	folders := []string{"", "", "saved", "nameservice", "master", "config"}
-	assert.Equal(t, len(folders), len(sections))
-	for i, section := range sections {
+	folders := map[string]string{
+		"A service that starts during an outage": "saved",
+		"Find a service's servers":               "nameservice",
+		"A name service":                         "nameservice",
+		"Elections":                              "master",
+		"An elected master":                      "master",
+		"Mirrors":                                "config",
+		"A shared configuration":                 "config",
+	}
+	for section := range strings.SplitSeq(readFile(t, goPage)+readFile(t, examples+"README.md"), "\n## ") {
+		heading, _, _ := strings.Cut(section, "\n")
 		all := quotes(section, "go")
-		assert.T(t, len(all) > 0, section)
-		if folders[i] == "" {
-			assert.T(t, len(all) == 1 && strings.HasPrefix(all[0], "package main\n"), all)
+		folder, quotesExample := folders[heading]
+		if !quotesExample {
+			for _, code := range all {
+				assert.T(t, strings.HasPrefix(code, "package main\n") || strings.Contains(code, "func TestPort"), code)
+			}
 			continue
 		}
+
+		delete(folders, heading)
+		assert.T(t, len(all) > 0, section)
 		for _, code := range all {
-			if !strings.Contains(programs(t, folders[i]), unindented(code)) {
-				t.Errorf("client/README.md quotes code that is in no program of %s:\n%s", folders[i], code)
+			if !strings.Contains(programs(t, folder), unindented(code)) {
+				t.Errorf("the section %q quotes code that is in no program of %s:\n%s", heading, folder, code)
 			}
 		}
 	}
+	assert.Equal(t, 0, len(folders), folders)
 }
 
 // programs returns the code of an example.

@@ -31,8 +31,10 @@ func developerPages() []developerPage {
 	return []developerPage{
 		{"README", tryReadme},
 		typeAll("data-model.md"),
-		typeAll("sessions.md"),
-		{"health checks", tryHealthChecks},
+		{"clients.md", tryPrograms},
+		{"sessions.md", tryLocks},
+		{"services.md", tryServices},
+		{"reference.md", tryReference},
 		typeAll("http.md"),
 		{"Go", tryGo},
 		{"Python", tryPython},
@@ -104,19 +106,6 @@ func tryReadme(s *shell) {
 	s.do(step{command: "kill $WATCH"})
 }
 
-// The other sections of the page need systemd or DNS, and have tests of their own.
-func tryHealthChecks(s *shell) {
-	sections, _, _ := strings.Cut(readFile(s.t, docs+"services.md"), "\n## Under systemd\n")
-	s.save("health-checks.md", sections)
-	s.alsoAwaited = []string{
-		"./bin/doozer services shop", "./bin/doozer services -gone shop", "./bin/doozer services db",
-		"./bin/doozer get /ctl/unhealthy/services/web/a", "./bin/doozer get /services/web/a",
-	}
-	s.setLease(expiryLease)
-	s.follow(filepath.Join(s.dir, "health-checks.md"))
-	s.setLease(longLease)
-}
-
 // tryGo builds the whole programs in this module. internal/test/e2e follows the steps for a new one.
 func tryGo(s *shell) {
 	programs := quotes(readFile(s.t, goPage), "go")
@@ -127,7 +116,7 @@ func tryGo(s *shell) {
 
 	s.setLease(expiryLease)
 	s.alsoAwaited = []string{countCandidates}
-	s.follow(goPage)
+	s.follow(examples + "README.md")
 	s.setLease(longLease)
 }
 

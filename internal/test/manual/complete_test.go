@@ -37,7 +37,7 @@ func TestProtocolIsDocumented(t *testing.T) {
 
 // The page explains the files of the cluster that people use, and package ctl all others.
 func TestControlFilesAreDocumented(t *testing.T) {
-	text, code := page(t, "doc/data-model.md"), page(t, "internal/ctl/ctl.go")
+	text, code := page(t, "doc/reference.md"), page(t, "internal/ctl/ctl.go")
 	below := regexp.MustCompile(`^/ctl/([a-z]+)|^/([a-z]+)$`)
 	found := map[string]bool{}
 	for _, f := range sources(t) {
@@ -53,7 +53,7 @@ func TestControlFilesAreDocumented(t *testing.T) {
 		constant := `\w+ += Dir \+ "/` + regexp.QuoteMeta(name) + `"`
 		inCode := regexp.MustCompile(constant + ` +// \S|\n\t?// \S.*\n(\t|const )` + constant)
 		if !strings.Contains(text, "`/ctl/"+name) && !inCode.MatchString(code) {
-			t.Errorf("neither doc/data-model.md nor package ctl explains /ctl/%s", name)
+			t.Errorf("neither doc/reference.md nor package ctl explains /ctl/%s", name)
 		}
 	}
 	assert.T(t, found["cal"] && found["node"] && found["sess"] && found["err"], found)

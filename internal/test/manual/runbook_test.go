@@ -13,7 +13,8 @@ import (
 func TestRunbookWarns(t *testing.T) {
 	dangerous := regexp.MustCompile(`(?m)^ {7}.*(\bmv |-delete|>/var/lib|-force-quorum|-follow|false now|doozer undo -at)`)
 	ofDrill := regexp.MustCompile(`(?m)^ {4,}.*(\./bin/|\bkill |\brm )`)
-	text := page(t, "doc/recover.md") + page(t, "doc/recover-rare.md") +
+	runbook, _, _ := strings.Cut(page(t, "doc/recover.md"), "\n## Drills\n")
+	text := runbook + page(t, "doc/recover-rare.md") +
 		page(t, "doc/undo.md") + page(t, "doc/durability.md")
 	assert.Equal(t, "", ofDrill.FindString(text))
 

@@ -27,7 +27,7 @@ func IsTemporary(err error) bool {
 // ErrPortFull is the gRPC error that clients get if the gateway has reached its limit on clients or
 // watches (api.ErrFull).
 var ErrPortFull = status.Error(codes.Unavailable,
-	"node full: this port has too many clients or watches; see doozer help doc/etcd-api.md#limits")
+	"node full: this port has too many clients or watches; see doozer help doc/limits.md#etcds-api")
 
 // PastError converts the error of a read at a past revision: client.ErrTooLate becomes etcd's
 // "compacted" error. Other errors are returned unchanged.

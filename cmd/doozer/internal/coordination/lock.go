@@ -277,7 +277,7 @@ var LocksVerb = subcmd.Verb{
 - A holder whose session was ended keeps its row while it has time to stop. The
   row says when the lock passes on.
 - To break a lock, end the holder's session: "doozer rm /ctl/sess/<session>".
-  See "doozer help doc/sessions.md#end-a-session".
+  See "doozer help doc/reference.md#end-a-session".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",
   and the number of its present holders in "held". A file that blocks the queue
   has an empty "session", and its path in "obstacle". The file of an ended

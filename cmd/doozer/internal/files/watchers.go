@@ -51,7 +51,7 @@ follow the changed files run them. "watchers -wait" does that for any revision.
 - A command that changes nothing waits for the present files.
 - With -o json, the object of "watchers" follows the command's own output.
 - The wait can miss a program that has lost its connection before the write, or
-  before "watchers -wait" has started: see "doozer help doc/mirrors.md".
+  before "watchers -wait" has started: see "doozer help doc/clients.md#mirrors".
 - Exit status 78: a mirror rejects the files. 79: the time is up. 80: nobody
   follows the files, a mirror has vanished, a watch has no state, or a node
   gives no list. After each of these, the write has happened.

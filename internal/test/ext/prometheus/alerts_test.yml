@@ -102,8 +102,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: doozer, cause: etcd}
             exp_annotations:
-              steps: doozer help doc/etcd.md#when-the-port-does-not-work
-              runbook_url: file:///usr/share/doc/doozer/doc/etcd.md#when-the-port-does-not-work
+              steps: doozer help doc/troubleshooting.md#etcds-port-does-not-work
+              runbook_url: file:///usr/share/doc/doozer/doc/troubleshooting.md#etcds-port-does-not-work
               summary: "at risk: w"
               cure: c
           - exp_labels: {severity: warning, job: doozer, cause: memory}

@@ -58,11 +58,14 @@ func shellSetups() []Setup {
 			Page: "durability.md", Blocks: []string{"durable false", "members add"},
 			Given: oneNode, Replace: []string{"doozerd -listen", "# doozerd -listen"},
 		},
-		{Page: "services.md", Given: "doozerd init test 127.0.0.1:804{6,7,8}\n" +
+		{Page: "dns.md", Given: "doozerd init test 127.0.0.1:804{6,7,8}\n" +
 			"for n in 1 2 3; do doozerd join -dir node$n -advertise 127.0.0.1:804$((n+5)) test.cluster; done; start_nodes"},
-		{Page: "security.md", Blocks: []string{"user add", "user rule", "client-file refresh"}},
+		{Page: "maintenance.md", Blocks: []string{"client-file refresh"}, Given: "doozer user add deploy -save deploy.client"},
+		{Page: "security.md", Blocks: []string{"user add", "user rule"}},
 		{Page: "data-model.md"},
-		{Page: "etcd.md", Replace: []string{"./bin/doozer-etcd path", etcdPath, "doozer-etcd path", etcdPath}},
+		{Page: "reference.md"},
+		{Page: "etcd.md", Replace: []string{"doozer-etcd path", etcdPath}},
+		{Page: "patroni.md", Blocks: []string{"user add"}, Replace: []string{"doozer-etcd path", etcdPath}},
 		{
 			Page: "guide-configuration.md", Blocks: []string{"user add", "mkdir config"},
 			Given: "git init; git config user.name Ann; git config user.email ann@example.com",
@@ -100,12 +103,14 @@ func systemSetups() []Setup {
 			Page: kubernetes, Test: InKubernetes, Blocks: []string{"from-file=web.client", "tls.crt=", "from-env-file"},
 			Given: "touch node.pem node.key ca.pem; echo DOOZER_RWSECRET=a-secret-for-writes >secrets",
 		},
-		{Page: kubernetes, Test: InKubernetes, Blocks: []string{"--replicas=5"}, Given: "helm install doozer doc/kubernetes/chart"},
+		{
+			Page: "kubernetes-runbook.md", Test: InKubernetes, Blocks: []string{"--replicas=5"},
+			Given: "helm install doozer doc/kubernetes/chart",
+		},
 		{Page: "maintenance.md", Test: "TestMaintenanceUnderSystemd", Blocks: []string{"doozerd roll", "ReadWritePaths"}},
 		{Page: "upgrade.md", Test: "TestMaintenanceUnderSystemd", Blocks: []string{"doozerd roll"}},
 		{Page: "moving.md", Test: "TestImportFromZooKeeper", Blocks: []string{"zookeeper://"}},
 		{Page: "moving.md", Test: "TestPage", Blocks: []string{"doozer-etcd import"}},
-		{Page: kubernetes, Test: "TestPage", Blocks: []string{"doozer-etcd import"}},
 		{Page: "commands/doozer-etcd.md", Test: "TestPage", Blocks: []string{"doozer-etcd import"}},
 	}
 }
@@ -114,24 +119,25 @@ func systemSetups() []Setup {
 func singleRuns() []Setup {
 	const (
 		kubernetes = "kubernetes.md"
+		runbook    = "kubernetes-runbook.md"
 		repair     = "These steps repair a cluster, and each depends on the state that the step before has left."
 		replaces   = "Each run is meant to replace the secrets or the certificate."
 		permit     = "The permit is for one start, so each run grants a new one."
 	)
 	return []Setup{
 		{Page: "recover.md", Once: repair},
-		{Page: "try.md", Blocks: []string{"-drill"}, Once: repair},
 		{Page: "durability.md", Blocks: []string{"'false now'", "durable true"}, Once: repair},
-		{Page: kubernetes, Blocks: []string{"idle="}, Once: repair},
+		{Page: runbook, Blocks: []string{"idle="}, Once: repair},
 		{Page: "security.md", Blocks: []string{"join -ttl"}, Once: "Each run is meant to begin the membership's TTL again."},
-		{Page: "security.md", Blocks: []string{"doozerd rotate"}, Once: replaces},
-		{Page: kubernetes, Blocks: []string{"delete secret doozer-tls"}, Once: replaces},
+		{Page: "maintenance.md", Blocks: []string{"doozerd rotate"}, Once: replaces},
+		{Page: runbook, Blocks: []string{"delete secret doozer-tls"}, Once: replaces},
 		{Page: kubernetes, Blocks: []string{"-may-bootstrap"}, Once: permit},
 		{Page: "install.md", Blocks: []string{"-may-bootstrap"}, Once: permit},
 		{
-			Page: kubernetes, Blocks: []string{"image.tag=NEW", "--replicas=3", "--take-ownership"},
-			Once: "These steps upgrade, shrink or adopt a cluster that is set up.",
+			Page: kubernetes, Blocks: []string{"image.tag=NEW", "--take-ownership"},
+			Once: "These steps upgrade or adopt a cluster that is set up.",
 		},
+		{Page: runbook, Blocks: []string{"--replicas=3"}, Once: "These steps shrink a cluster that is set up."},
 		{Page: "guide-configuration.md", Blocks: []string{"since=$("}, Once: "The script records the revision of each run."},
 		{Page: "commands/doozer.md", Blocks: []string{"add /leader"}, Once: "The example shows that only the first caller wins."},
 	}

@@ -40,7 +40,7 @@ var (
 	causeRevisions     = Cause{"revisions", "recover-rare.md#raise-the-revisions"}
 	causeStuck         = Cause{"stuck", runbook + "find-your-case"}
 	causeCertificate   = Cause{"certificate", runbook + "a-certificate-expires"}
-	causeRotation      = Cause{"rotation", "security.md#rotate-the-secrets-and-the-ca"}
+	causeRotation      = Cause{"rotation", "maintenance.md#rotate-the-secrets-and-the-ca"}
 	causeTiming        = Cause{"timing", "maintenance.md#change-a-setting"}
 	causeSilent        = Cause{"silent", runbook + "a-member-is-missing"}
 	causeSlot          = Cause{"slot", runbook + "a-member-is-missing"}
@@ -57,12 +57,12 @@ var (
 	causeFull          = Cause{"full", runbook + "the-store-is-full"}
 	causeMemory        = Cause{"memory", runbook + "a-node-lacks-memory"}
 	causeRefuses       = Cause{"refuses", runbook + "a-node-refuses-clients"}
-	causeEtcd          = Cause{"etcd", "etcd.md#when-the-port-does-not-work"}
+	causeEtcd          = Cause{"etcd", "troubleshooting.md#etcds-port-does-not-work"}
 	causeBackup        = Cause{"backup", runbook + "the-backup-is-behind"}
 	causeLag           = Cause{"lag", runbook + "a-node-is-slow"}
 	causeNetwork       = Cause{"network", runbook + "the-network-is-slow"}
 	causeSlow          = Cause{"slow", runbook + "a-node-is-slow"}
-	causeRejected      = Cause{"rejected", "mirrors.md#when-programs-reject-a-change"}
+	causeRejected      = Cause{"rejected", "watchers.md#when-programs-reject-a-change"}
 )
 
 // Section returns the page of the manual and the heading with the steps for a cause, as in

@@ -84,7 +84,7 @@ tests:
     input_series:
       - {series: 'up{job="doozer", instance="a"}', values: 1x5}
       - {series: 'doozerd_health_info{job="doozer", instance="a", state="down", cause="waits", why="w", cure="c", section="recover.md#nodes-wait"}', values: 1x5}
-      - {series: 'doozerd_health_info{job="doozer", instance="b", state="at risk", cause="etcd", why="w", cure="c", section="etcd.md#when-the-port-does-not-work"}', values: 1x5}
+      - {series: 'doozerd_health_info{job="doozer", instance="b", state="at risk", cause="etcd", why="w", cure="c", section="troubleshooting.md#etcds-port-does-not-work"}', values: 1x5}
       - {series: 'doozerd_health_info{job="doozer", instance="c", state="at risk", cause="backup", why="w", cure="c"}', values: 1x5}
       - {series: 'doozerd_health_info{job="doozer", instance="c", state="at risk", cause="memory", why="w", cure="c", section="recover.md#a-node-lacks-memory"}', values: 1x5}
     alert_rule_test:

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"io/fs"
 	"os"
 	"regexp"
@@ -47,13 +46,13 @@ func TestEachCauseHasSteps(t *testing.T) {
 		if cause == causeNone {
 			continue
 		}
-		// A cause keeps the released address of a moved section, which an older doozer can print too.
-		page, anchor, _ := strings.Cut(cmp.Or(doc.Moved()[cause.Section()], cause.Section()), "#")
+		// An alert names the section as a file, which cannot follow doc.Moved.
+		page, anchor, _ := strings.Cut(cause.Section(), "#")
 		heading := regexp.MustCompile("(?im)^#+ " + strings.ReplaceAll(anchor, "-", "[ -]") + "$")
 		switch text, err := fs.ReadFile(doc.Pages, page); {
 		case err != nil:
 			t.Errorf("the cause %s names no page of the manual: correct %q in causes.go", cause.Name, cause.Section())
-		case !heading.Match(text):
+		case !heading.MatchString(strings.ReplaceAll(string(text), "'", "")):
 			t.Errorf("the cause %s has no steps: add the section %q to doc/%s",
 				cause.Name, strings.ReplaceAll(anchor, "-", " "), page)
 		}

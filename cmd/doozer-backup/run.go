@@ -72,6 +72,11 @@ interrupted. "doozer-backup help disk" explains retention and disk faults.
 
 - run fails over to another node, and takes a new snapshot if no node has the
   next changes.
+- A backup needs the read-write secret or an administrator. If its user loses
+  that permission, run marks DIR as partial, and exits unless it has -partial.
+  After any change of the user's permissions, a backup that continues records a
+  gap, and takes a new snapshot. A complete backup needs a new directory after
+  one with -partial.
 - Each backup needs a separate directory. A new backup waits until the disk that
   /etc/fstab lists for DIR is mounted.
 - doozerd starts "run -member" to write the data directory. For other flags,

@@ -24,8 +24,15 @@ import (
 const patience = 2 * time.Minute
 
 // loop makes bash read command lines, and print a zero byte after each. At the end of its input,
-// also after the test was killed, it kills all processes that the commands started.
+// also after the test was killed, it kills all processes that the commands started. Bash cannot wait for
+// the jobs of earlier lines, which the loop has disowned, so the function wait polls for them.
 const loop = `trap 'kill -9 0' EXIT
+wait() {
+	builtin wait "$@" 2>/dev/null
+	local status=$? pid
+	for pid; do while kill -0 "$pid" 2>/dev/null; do sleep 0.1; done; done
+	return $status
+}
 while IFS= read -r line <&3; do
 	eval "$line" </dev/null 2>&1 3<&-
 	printf '\0'

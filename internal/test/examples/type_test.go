@@ -25,7 +25,7 @@ const (
 // stallNotes matches the notes that doozer prints in a stall of the machine: that a release took more than 2 s, and
 // the progress of -wait. The tests of cmd/doozer check when there are such notes.
 var stallNotes = regexp.MustCompile(
-	`(?m)^doozer: (the session's locks .* expires: .*context deadline exceeded|waiting: \d+ of \d+ mirror.*)\n`)
+	`(?m)^doozer: (the session's locks .* expires: .*context deadline exceeded|waiting: .*)\n`)
 
 // awaits reports whether a command shows the progress of background processes.
 func (s *shell) awaits(command string) bool {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/ha/doozer/client"
 	"github.com/ha/doozer/cmd/doozer/internal/testnode"
 	"github.com/ha/doozer/internal/ctl"
+	"github.com/ha/doozer/internal/test/kit/testcluster"
 	"github.com/ha/doozer/internal/test/kit/testenv"
 )
 
@@ -230,6 +232,22 @@ func TestTerminalHidesCtl(t *testing.T) {
 		assert.Equal(t, want, got, script)
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
+	}
+}
+
+// A person gets the titles of the columns, once. A script gets only the commands.
+func TestTerminalNamesColumnsOfCommands(t *testing.T) {
+	cluster := testcluster.ForTest(t, testcluster.Config{Members: 1})
+	for script, want := range map[string]string{
+		"doozer log -commands -limit 2 /a":         `^REV +TIME +AUTHOR +KIND FILES REASON\r\n(\d+ .* set 1\r\n){2}$`,
+		"doozer log -commands -limit 2 /a | cat":   `^(\d+ .* set 1\r\n){2}$`,
+		"doozer log -commands -limit 2 -o json /a": `^(\{.*\}\r\n){2}$`,
+	} {
+		cmd := exec.Command("sh", "-ec", "doozer put /a 1 >/dev/null; doozer put /a 2 >/dev/null; "+script)
+		cmd.Env = append(os.Environ(), cluster.Admin.Env()...)
+		said, _ := io.ReadAll(startOnTerminal(t, cmd)) // ends with an error when the terminal has no process
+		assert.Equal(t, nil, cmd.Wait(), string(said))
+		assert.T(t, regexp.MustCompile(want).Match(said), script, string(said))
 	}
 }
 

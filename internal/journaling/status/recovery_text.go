@@ -182,6 +182,9 @@ func OwnJournal(node string, s *proto.RecoveryStatus) string {
 	}
 	j := s.Own
 	line := fmt.Sprintf("the journal of %s has revision %d on disk", node, j.Rev)
+	if j.Rev == 0 { // a new journal can have data already, because it reports only once a second
+		line = "the journal of " + node + " has not reported a revision yet"
+	}
 	if age := formatAge(j.BehindMS); age != "0 s" {
 		line += ", and is " + age + " behind"
 	}

@@ -83,6 +83,8 @@ func TestOwnJournal(t *testing.T) {
 	j := &proto.OwnJournal{Rev: 7, Free: 5e9, Version: "1.0.0"}
 	s := &proto.RecoveryStatus{Own: j}
 	assert.Equal(t, "the journal of a:1 has revision 7 on disk; 5.0 GB are free; version 1.0.0", OwnJournal("a:1", s))
+	assert.Equal(t, "the journal of a:1 has not reported a revision yet; 5.0 GB are free",
+		OwnJournal("a:1", &proto.RecoveryStatus{Own: &proto.OwnJournal{Free: 5e9}}))
 	j.BehindMS, j.Problem, j.Version = 90_000, "disk: no space left", ""
 	assert.Equal(t,
 		"the journal of a:1 has revision 7 on disk, and is 90 s behind; 5.0 GB are free; it is not written now: disk: no space left",

@@ -35,7 +35,8 @@ var LogVerb = subcmd.Verb{
     $ doozer log -p -since 7d /config/db
 
 -commands prints a line for each command: its newest revision, time, author,
-kind, number of changed files, and reason. -change shows one command.
+kind, number of changed files, and reason. A terminal also gets a header.
+-change shows one command.
 
     $ doozer log -commands -limit 1 /config
     49098 2026-10-01T11:58:40Z deploy@10.0.3.9 import 14 "9f3c1e7 raise the pool"

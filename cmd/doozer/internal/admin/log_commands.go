@@ -15,7 +15,7 @@ import (
 	"github.com/ha/doozer/proto"
 )
 
-// printCommands prints a line for each command, and returns their number.
+// printCommands prints a line for each command, and returns their number. A terminal also gets a header.
 func (l *changeLog) printCommands(ctx context.Context, inv *subcmd.Invocation, path string) (printed uint, _ error) {
 	pages := func(f proto.LogFilter) iter.Seq2[*proto.LogPage, error] {
 		return func(yield func(*proto.LogPage, error) bool) {
@@ -33,9 +33,13 @@ func (l *changeLog) printCommands(ctx context.Context, inv *subcmd.Invocation, p
 		if err != nil {
 			return printed, err
 		}
+		rev, when, author := fmt.Sprint(c.Rev), logTime(c.Time), subcmd.QuotedWord(cmp.Or(c.By, "-"))
+		if printed == 0 && inv.Terminal && inv.Format != subcmd.InJSON {
+			// Lines are printed as they arrive, so the titles can be aligned only with the first one.
+			inv.Printf("%-*s %-*s %-*s KIND FILES REASON\n", len(rev), "REV", len(when), "TIME", len(author), "AUTHOR")
+		}
 		printed++
-		inv.PrintLine(c, "%d %s %s %s %d%s", c.Rev, logTime(c.Time), subcmd.QuotedWord(cmp.Or(c.By, "-")), c.Kind,
-			c.Files, cli.ReasonColumn(c.Reason))
+		inv.PrintLine(c, "%s %s %s %s %d%s", rev, when, author, c.Kind, c.Files, cli.ReasonColumn(c.Reason))
 	}
 	return printed, nil
 }

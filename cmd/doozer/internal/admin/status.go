@@ -46,6 +46,9 @@ var StatusVerb = subcmd.Verb{
 - LEASE: the node has a read lease, and answers reads locally. A member more
   than 20 ms from the others can say "no" until clients read there.
 - "recovery is on" means that the cluster is persistent.
+- The journals' revisions normally differ, and trail APPLIED by some seconds: a
+  journal reports once a second, and the nodes' pulses wait for no disk. A late
+  journal is marked as "behind".
 - -o json has each node's full report in "says".
 - Exit status 127: no quorum. The list can be stale.
 - Programs that reject their files put the cluster at risk: see "doozer

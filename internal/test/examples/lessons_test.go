@@ -3,6 +3,7 @@ package examples
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -15,10 +16,28 @@ import (
 // These functions type the lessons and their reference at a running node. A reader waits a second after
 // a command in the background, so each function names the commands that show its effect.
 
+// onThisMachine matches the parts of a lesson's output that differ for each reader: a time, an author, an
+// age, a session, and a process with the padding of its column.
+var onThisMachine = regexp.MustCompile(
+	`\d{4}-\d\d-\d\dT[\d:]{8}Z|127\.0\.0\.1| 1s +|\b[A-Z2-7]{26}\b|sleep\[\d+\]@web1 *|OWNER {3,}`)
+
+// learn types all commands of a lesson.
+func (s *shell) learn(page string) {
+	s.t.Helper()
+	all := steps(readFile(s.t, docs+page))
+	assert.T(s.t, len(all) > 0, page)
+	for _, st := range all {
+		s.do(step{st.command, onThisMachine.ReplaceAllString(st.shows, "…")})
+	}
+}
+
+// tryFirstSteps types data-model.md.
+func tryFirstSteps(s *shell) { s.learn("data-model.md") }
+
 // tryPrograms types clients.md.
 func tryPrograms(s *shell) {
 	s.savePrograms()
-	s.follow(docs + "clients.md")
+	s.learn("clients.md")
 	s.do(step{command: "export DOOZER_URI=127.0.0.1:8046"}) // the page has unset it
 }
 
@@ -47,7 +66,7 @@ func TestLessonStartsDuringOutage(t *testing.T) {
 		s.do(st)
 	}
 
-	// The mirror writes its copy in the background, and at the latest when it is closed.
+	// The mirror writes its copy in the background, so the program ends first.
 	s.do(step{command: "for p in $PRICE $NODE; do kill $p; while kill -0 $p 2>/dev/null; do sleep 0.1; done; done"})
 	s.do(step{command: "python3 price.py >outage.log 2>&1 &"})
 	s.do(step{"cat outage.log", "…saved copy…\nthe price is 22"})
@@ -56,14 +75,14 @@ func TestLessonStartsDuringOutage(t *testing.T) {
 // tryLocks types sessions.md.
 func tryLocks(s *shell) {
 	s.alsoAwaited = []string{"doozer locks /locks/import", "doozer leader /shop/leader"}
-	s.follow(docs + "sessions.md")
+	s.learn("sessions.md")
 }
 
 // tryServices types services.md, which waits for a session to expire.
 func tryServices(s *shell) {
 	s.alsoAwaited = []string{"doozer get /services/shop/a", "doozer services shop", "doozer services -gone shop"}
 	s.setLease(expiryLease)
-	s.follow(docs + "services.md")
+	s.learn("services.md")
 	s.setLease(longLease)
 }
 

@@ -30,7 +30,7 @@ func developerPages() []developerPage {
 	}
 	return []developerPage{
 		{"README", tryReadme},
-		typeAll("data-model.md"),
+		{"data-model.md", tryFirstSteps},
 		{"clients.md", tryPrograms},
 		{"sessions.md", tryLocks},
 		{"services.md", tryServices},

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"regexp"
@@ -59,13 +60,47 @@ func TestWaitOfEachVerb(t *testing.T) {
 		_, o := c.run(strings.Fields(line)...)
 		assert.Equal(t, subcmd.ExitRejected, o.Status, o)
 		assertMatches(t, o.Stderr, `^1 +\S+\[\d+\] .* /app/\*\* +tcp +rejected +\d+ +\d+s +".*no \\x1b\[31mgood"$`,
-			`^doozer: the files are written, but 1 of 1 mirror rejects revision \d+$`)
+			`^doozer: the files are written, but the only mirror rejects revision \d+$`)
+		assert.Equal(t, 1, strings.Count(o.Stderr, "to take this back"), o)
 		c.expect(t, subcmd.ExitRejected, line, "this command has changed no value; .* log -commands /app")
 
 		undo := regexp.MustCompile(`to take this back: doozer -a ` + virtualAddr + ` (undo -f -wait .*)`).FindStringSubmatch(o.Stderr)
 		assert.T(t, undo != nil, o)
-		c.expect(t, 0, undo[1], "1 of 1 mirror runs revision")
+		_, o = c.run(strings.Fields(undo[1])...)
+		assert.Equal(t, 0, o.Status, o)
+		assertMatches(t, o.Stderr, "the only mirror runs revision")
+		assert.Equal(t, 1, strings.Count(o.Stderr, "to take this back"), o)
 		assert.T(t, m.Value() == "good" && m.Problem() == nil, m.Value(), m.Problem())
+	})
+}
+
+// A command that fails after some writes does not wait, and still prints their undo.
+func TestWaitAfterPartialWrite(t *testing.T) {
+	t.Chdir(t.TempDir())
+	assert.Equal(t, nil, os.Mkdir("many", 0o700))
+	for i := range 600 { // more than one transaction takes
+		assert.Equal(t, nil, os.WriteFile(fmt.Sprintf("many/%03d", i), make([]byte, 100), 0o600))
+	}
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.expect(t, 0, "put /ctl/quota/app 50000")
+		_, o := c.run("import", "-wait", "many", "/app")
+		assert.T(t, o.Status != 0 && !strings.Contains(o.Stderr, "nobody follows"), o)
+		assert.Equal(t, 1, strings.Count(o.Stderr, "to take this back"), o)
+	})
+}
+
+func TestWaitCountsMirrors(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		c := startVirtualCluster(t)
+		c.expect(t, 0, "put /app/x good")
+		c.followChecked(t, "/app/**")
+		m, err := c.dialServer(t).Mirror(t.Context(), "/app/**") // it has no check, so it is never slow
+		assert.Equal(t, nil, err)
+		defer m.Close()
+		c.expect(t, 0, "put -wait /app/x fine", "doozer: 2 of 2 mirrors run revision")
+		c.expect(t, subcmd.ExitRejected, "put -wait /app/x bad", "but 1 of 2 mirrors rejects revision")
+		c.expect(t, subcmd.ExitBehind, "put -wait -t 300ms /app/x slow", "but only 1 of 2 mirrors runs revision")
 	})
 }
 
@@ -75,10 +110,10 @@ func TestOutcomesOfWait(t *testing.T) {
 		c.expect(t, subcmd.ExitUnconfirmed, "put -wait /app/x 1", `^\d+$`, "the files are written, but nobody follows /app/x$")
 		c.expect(t, 0, "watchers /app/", "nobody follows /app$")
 		m := c.followChecked(t, "/app/**")
-		c.expect(t, 0, "put -wait /app/x slow", "waiting: 0 of 1 mirror runs", "^doozer: 1 of 1 mirror runs")
+		c.expect(t, 0, "put -wait /app/x slow", "waiting: the only mirror does not run", "^doozer: the only mirror runs")
 		assert.Equal(t, "slow", m.Value())
 		c.expect(t, subcmd.ExitBehind, "put -wait -t 300ms /app/x slow!", " behind ", "to take this back",
-			`written, but only 0 of 1 mirror runs revision \d+ after 300ms$`)
+			`written, but the only mirror does not run revision \d+ after 300ms$`)
 		c.expect(t, 0, "watchers -wait /app", `^1 .* current `)
 		c.expect(t, 0, "put -wait -o json /app/x 2", `^{"path":"/app/x",`, `^{"rev":\d+,"outcome":"confirmed",`)
 		c.expect(t, 0, "cp -wait -dry-run /app /nowhere")
@@ -87,7 +122,7 @@ func TestOutcomesOfWait(t *testing.T) {
 		assert.Equal(t, nil, err)
 		time.Sleep(time.Second)
 		c.expect(t, subcmd.ExitUnconfirmed, "put -wait /app/x 3", ` /app/x +tcp +- +- +- +-$`,
-			`1 watch cannot confirm \(1 of 1 mirror runs`)
+			`1 watch cannot confirm \(the only mirror runs`)
 		w.Close()
 
 		time.AfterFunc(600*time.Millisecond, m.Close)
@@ -124,7 +159,7 @@ func TestWaitAfterARestart(t *testing.T) {
 		lost.Crash(t)
 		memcluster.StartNode(t, peer.Config{Addr: lost.Addr, Attach: []string{virtualAddr}})
 		time.AfterFunc(time.Second, func() { isCut.Store(false) })
-		c.expect(t, 0, "put -wait /app/x new", "^doozer: 1 of 1 mirror runs")
+		c.expect(t, 0, "put -wait /app/x new", "^doozer: the only mirror runs")
 	})
 }
 

@@ -110,6 +110,9 @@ type Command struct {
 	// Confirm asks a question, and returns an error unless the answer is yes. nil: do not ask.
 	Confirm func(ctx context.Context, question string) error
 
+	// DeferUndo gets Written.Undo if the caller prints the line that undoes the command. nil: print it at once.
+	DeferUndo func(args string)
+
 	Written Written // describes the writes, after the command has succeeded
 
 	paths []string // the path arguments, for messages

@@ -123,8 +123,13 @@ func (cmd *Command) ReportUndo(ctx context.Context, m undo.Mark, begun, written 
 			written = found.Rev
 		}
 	}
-	if written > 0 {
-		cmd.Written.Undo = fmt.Sprintf("-change %d %s", written, cmd.Words(paths))
+	if written <= 0 {
+		return
+	}
+	cmd.Written.Undo = fmt.Sprintf("-change %d %s", written, cmd.Words(paths))
+	if cmd.DeferUndo != nil {
+		cmd.DeferUndo(cmd.Written.Undo)
+	} else {
 		cmd.report("to take this back: doozer undo %s", cmd.Written.Undo)
 	}
 }

@@ -45,7 +45,8 @@ output (-), export writes one JSON object per line.
   omits session files.
 - -exclude leaves files out, as in "doozer cp". The export records each glob, in
   a line with "exclude" or in the file .doozer=exclude. So an import of it, or
-  of a subdirectory, spares those files, even with -delete.
+  of a subdirectory, spares those files, even with -delete. That file is at the
+  top of the export, so a copy of a subdirectory lacks the record.
 - Without -f the target must be new or an empty directory. A file named "." or
   ".." cannot be saved in a directory, and nothing is written then.
 `,

@@ -18,10 +18,14 @@ import (
 // This file connects the verbs to package undocmd.
 
 func newCommand(inv *subcmd.Invocation) *undocmd.Command {
-	return &undocmd.Command{
+	cmd := &undocmd.Command{
 		Client: inv.Writer(), User: inv.LoginName(), Program: "doozer",
 		Out: inv.Out, Errs: inv.Errs, IsTerminal: inv.Terminal,
 	}
+	if inv.AwaitsFleet {
+		cmd.DeferUndo = inv.Change.DeferUndo
+	}
+	return cmd
 }
 
 // writePlanned calls write, and prints the revision that it returns. With -durable, it first waits until

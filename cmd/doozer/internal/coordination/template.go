@@ -98,6 +98,11 @@ For example:
     {{end}}{{end}}}
     $ doozer template -reload 'nginx -s reload' upstream.tmpl upstream.conf
 
+A -check gets the new text in a temporary file, which DOOZER_FILE names. Use
+single quotes, so that your own shell leaves the variable alone:
+
+    $ doozer template -check 'jq empty "$DOOZER_FILE"' app.tmpl app.json
+
 - All values are from one revision. doozer watches -glob, or else the common
   parent of the files read. Reading or listing outside -glob is an error.
 - A listing omits the files that you may not read, and fails if all is

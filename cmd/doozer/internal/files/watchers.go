@@ -26,11 +26,13 @@ You see the watchers of the files that you may write.
     1      mail[31]  m1        app   /config/**  http  rejected  17   4m2s   ...
     42     shop      a,b,c,+9  app   /config/**  tcp   current   25   4m2s   -
 
+- PORT: the protocol by which the program is connected: tcp, http or etcd.
 - STATE: a current mirror runs the latest files, or those of -r. One that is
   behind has not confirmed them within a second. A rejected one keeps older
   files, and MESSAGE has the error of its check, if you may read its whole glob.
   A plain watch, or a mirror of an older library, has no state. -wait lists a
   mirror as gone if it has left, and has not returned within 3 s.
+- REV: the revision that the mirror runs. SINCE: how long it has had its state.
 - Equal rows are summed up, with the lowest revision that one of them runs, and
   the longest time. Beyond 20 rows, "(others)" replaces the rare values.
 - -o json prints one object, with all rows and the "outcome".
@@ -51,7 +53,7 @@ follow the changed files run them. "watchers -wait" does that for any revision.
 - A command that changes nothing waits for the present files.
 - With -o json, the object of "watchers" follows the command's own output.
 - The wait can miss a program that has lost its connection before the write, or
-  before "watchers -wait" has started: see "doozer help doc/clients.md#mirrors".
+  before "watchers -wait" has started: see "doozer help doc/watchers.md".
 - Exit status 78: a mirror rejects the files. 79: the time is up. 80: nobody
   follows the files, a mirror has vanished, a watch has no state, or a node
   gives no list. After each of these, the write has happened.

@@ -36,7 +36,13 @@ type Change struct {
 	// IsRepeat, if not nil, reports whether the files already had their new values, so that Undo would not help.
 	// It is called only if the wait fails.
 	IsRepeat func(context.Context) bool
+
+	isUndoDue bool // see DeferUndo
 }
+
+// DeferUndo takes the arguments of "doozer undo" from a verb that would print that command after its writes. The
+// command is printed once, at the end of the invocation, even if the verb fails or the wait succeeds.
+func (c *Change) DeferUndo(args string) { c.Undo, c.isUndoDue = args, true }
 
 // awaitChange waits for inv.Change. Each error says that the write has happened.
 func (inv *Invocation) awaitChange() error {
@@ -54,7 +60,7 @@ func (inv *Invocation) awaitChange() error {
 	if f != nil {
 		inv.reportUnconfirmed(f)
 	}
-	inv.reportWayBack()
+	inv.offerWayBack()
 	return fmt.Errorf("the files are written, but %w", err)
 }
 
@@ -77,7 +83,11 @@ func (inv *Invocation) AwaitFleet(change watchers.Change) (*watchers.Fleet, erro
 	case inv.Life.Err() != nil:
 		return f, fmt.Errorf("the wait was %w", cli.ErrInterrupted)
 	case ctx.Err() != nil && f != nil:
-		return f, ExitError{ExitBehind, fmt.Errorf("only %s after %v", confirmedText(f), limit)}
+		text := confirmedText(f)
+		if f.Counts().Current > 0 && f.Counts().Mirrors() > 1 {
+			text = "only " + text
+		}
+		return f, ExitError{ExitBehind, fmt.Errorf("%s after %v", text, limit)}
 	case ctx.Err() != nil:
 		return f, ExitError{ExitBehind, fmt.Errorf("no node has listed the watchers within %v", limit)}
 	}
@@ -114,8 +124,21 @@ func NobodyFollows(paths []string) string {
 
 // confirmedText returns a phrase such as "412 of 500 mirrors run revision 25".
 func confirmedText(f *watchers.Fleet) string {
-	c := f.Counts()
-	return fmt.Sprintf("%d of %s revision %d", c.Current, cli.Plural(c.Mirrors(), "mirror runs", "mirrors run"), f.Rev)
+	return shareText(f, f.Counts().Current, "run")
+}
+
+// shareText says that n of a fleet's mirrors run or reject its revision.
+func shareText(f *watchers.Fleet, n int, verb string) string {
+	switch all := f.Counts().Mirrors(); {
+	case all == 1 && n == 0:
+		return fmt.Sprintf("the only mirror does not %s revision %d", verb, f.Rev)
+	case all == 1:
+		return fmt.Sprintf("the only mirror %ss revision %d", verb, f.Rev)
+	case n == 1:
+		return fmt.Sprintf("1 of %d mirrors %ss revision %d", all, verb, f.Rev)
+	default:
+		return fmt.Sprintf("%d of %d mirrors %s revision %d", n, all, verb, f.Rev)
+	}
 }
 
 // outcomeError says why a fleet that is no longer pending has not confirmed its revision.
@@ -123,8 +146,7 @@ func outcomeError(f *watchers.Fleet, paths []string) error {
 	c := f.Counts()
 	switch {
 	case f.Outcome == watchers.Rejected:
-		return ExitError{ExitRejected, fmt.Errorf("%d of %s revision %d", c.Rejected,
-			cli.Plural(c.Mirrors(), "mirror rejects", "mirrors reject"), f.Rev)}
+		return ExitError{ExitRejected, errors.New(shareText(f, c.Rejected, "reject"))}
 	case f.Outcome == watchers.Nobody:
 		return ExitError{ExitUnconfirmed, errors.New(NobodyFollows(paths))}
 	}
@@ -154,21 +176,29 @@ func (inv *Invocation) reportUnconfirmed(f *watchers.Fleet) {
 	inv.ReportSilentNodes(f)
 }
 
-// reportWayBack prints the command that undoes inv.Change. Outside a terminal the command has -f, because it
-// could not ask there.
-func (inv *Invocation) reportWayBack() {
+// offerWayBack follows a failed wait. It makes the undo of inv.Change due, or says how to find the change to undo.
+func (inv *Invocation) offerWayBack() {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.Life), inv.Timeouts.Node)
 	defer cancel()
-	c := &inv.Change
-	switch {
-	case c.Undo == "", c.IsRepeat != nil && c.IsRepeat(ctx):
+	if c := &inv.Change; c.Undo == "" || c.IsRepeat != nil && c.IsRepeat(ctx) {
 		inv.Report("this command has changed no value; to find the change to undo: doozer %slog -commands %s",
 			inv.clusterFlags, watchers.CommonPath(c.Paths))
-	case cli.IsTerminal(inv.Errs):
-		inv.Report("to take this back: doozer %sundo -wait %s", inv.clusterFlags, c.Undo)
-	default:
-		inv.Report("to take this back: doozer %sundo -f -wait %s", inv.clusterFlags, c.Undo)
+	} else {
+		c.isUndoDue = true
 	}
+}
+
+// reportDueUndo prints the command that undoes inv.Change, if the verb has deferred it or the wait has failed.
+// Outside a terminal the command has -f, because it could not ask there.
+func (inv *Invocation) reportDueUndo() {
+	if !inv.Change.isUndoDue {
+		return
+	}
+	flags := "-wait"
+	if !cli.IsTerminal(inv.Errs) {
+		flags = "-f -wait"
+	}
+	inv.Report("to take this back: doozer %sundo %s %s", inv.clusterFlags, flags, inv.Change.Undo)
 }
 
 // typedClusterFlags returns the flags of the command line that choose the cluster and the login, each followed by

@@ -136,6 +136,7 @@ func (inv *Invocation) runVerb(words []string) (err error) {
 	}
 
 	defer inv.HangUp()
+	defer inv.reportDueUndo()
 	if err := inv.connectAndRun(words); err != nil || !inv.AwaitsFleet || inv.Change.Paths == nil {
 		return err
 	}

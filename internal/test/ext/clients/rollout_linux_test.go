@@ -118,7 +118,8 @@ func (f *shopFleet) roll() {
 			continue
 		}
 		running := slices.DeleteFunc(slices.Clone(f.programs), func(p *shopProgram) bool { return p.greeting() != greeting })
-		counted := regexp.MustCompile(`(?m)^doozer: (\d) of \d mirrors? runs? `).FindStringSubmatch(got.stderr)
+		counted := regexp.MustCompile(`(?m)^doozer: (\d) of \d mirrors runs? `).FindStringSubmatch(
+			strings.Replace(got.stderr, "the only mirror", "1 of 1 mirrors", 1))
 		assert.T(f.t, got.status == 0 && counted != nil && counted[1] <= fmt.Sprint(len(running)), len(running), got)
 	}
 	err := <-rolled

@@ -49,8 +49,8 @@ func TestConfigurationStory(t *testing.T) {
 	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	const page, askService = "guide-configuration.md", "curl -s 127.0.0.1:8000"
 	s := newAdminShell(t)
-	const listCrashing = "doozer watchers /prod/shop | grep crash.py"
-	s.alsoAwaited = []string{askService, listCrashing}
+	const askCanary, listCrashing = "curl -s 127.0.0.1:8002", "doozer watchers /prod/shop | grep crash.py"
+	s.alsoAwaited = []string{askService, askCanary, listCrashing}
 	s.save("stage.sh", printed.Block(t, page, "to promote"))
 	s.save("promote.sh", printed.Block(t, page, "doozer cp"))
 	s.save("app.py", printed.Block(t, page, "def application"))
@@ -60,24 +60,29 @@ func TestConfigurationStory(t *testing.T) {
 		git init; git config user.name Ann; git config user.email ann@example.com`)
 	s.prepare(printed.Block(t, page, "user add") + printed.Block(t, page, "mkdir config"))
 
-	// A wait ends at the first rejection, which can come before that of the other worker.
-	story := steps(strings.ReplaceAll(readFile(t, docs+page), "2 of 2 mirrors reject", "… of 2 mirrors reject…"))
-	served := slices.IndexFunc(story, func(st step) bool { return st.command == askService })
-	assert.T(t, served > 0, story)
-	s.tell(story[:served])
+	// Requests go to either worker, so a third mirror can appear. A wait ends at the first rejection.
+	story := steps(strings.NewReplacer(
+		"2 of 2 mirrors run revision 49120", "… of … mirrors run revision 49120",
+		"2 of 2 mirrors reject", "… of … mirrors reject…",
+	).Replace(readFile(t, docs+page)))
 	source := filepath.Dir(s.inRepository("client/python/src/doozer"))
 	python := "PYTHONDONTWRITEBYTECODE=1 PYTHONPATH='" + source + "' "
-	serve := func(script, dir string) {
-		s.do(step{command: python + "sh " + script + " >" + script + ".log 2>&1 &"})
-		countWorkers := "doozer watchers -each " + dir + " | grep -c ' current '"
-		s.alsoAwaited = append(s.alsoAwaited, countWorkers)
-		s.do(step{countWorkers, "2"})
+	for _, service := range []struct{ script, ask, dir string }{
+		{"serve.sh", askService, "/prod/shop"},
+		{"canary.sh", askCanary, "/canary/shop"},
+	} {
+		asked := slices.IndexFunc(story, func(st step) bool { return st.command == service.ask })
+		assert.T(t, asked > 0, story)
+		s.tell(story[:asked])
+		s.do(step{command: python + "sh " + service.script + " >" + service.script + ".log 2>&1 &"})
+		s.tell(story[asked : asked+1])
+		story = story[asked+1:]
+
+		countMirrors := "doozer watchers -each " + service.dir + " | grep -c ' current '"
+		s.alsoAwaited = append(s.alsoAwaited, countMirrors)
+		s.do(step{countMirrors, "2"}) // the main process, and the worker that has answered
 	}
-	serve("serve.sh", "/prod/shop")
-	canary := slices.IndexFunc(story, func(st step) bool { return strings.HasPrefix(st.command, "doozer cp -wait") })
-	s.tell(story[served:canary])
-	serve("canary.sh", "/canary/shop")
-	s.tell(story[canary:])
+	s.tell(story)
 
 	// A hotfix is discarded with the revision in the error.
 	s.prepare(`doozer put /prod/shop/extra x

@@ -214,6 +214,7 @@ func typeDrill(t *testing.T, y *typist) {
 	lesson, _, found := strings.Cut(readPage(t, "try.md").text, "\n## Clean up\n") // the drills need the nodes
 	assert.T(t, found)
 	start := (&page{text: lesson}).prompted(t)
+	note([]string{"unset DOOZER_URI"}) // the reader has none, and it would override the client file
 	note(start)
 	for _, node := range []string{"1", "2", "3"} {
 		note([]string{fmt.Sprintf("kill $N%s && wait $N%s", node, node)})

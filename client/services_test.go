@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -292,4 +293,22 @@ func TestWishIsTakenOnce(t *testing.T) {
 
 	r.setHealth("its disk is full", "")
 	assert.Equal(t, 1, len(r.wished))
+}
+
+// A registered value can fill a transaction, although it grows by a third in the JSON of the request.
+func TestRegisterLargestValue(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		n := startNode(t, steadyConfig())
+		c := dialClient(t, Config{Log: slog.New(slog.DiscardHandler)}, n.Started.Addr)
+		const size = proto.MaxValue - ctl.GeneratedNameLen // the link to the session is in the same transaction
+		first, second := strings.Repeat("a", size), strings.Repeat("b", size)
+		r := registerService(t, c, "a", first)
+		assert.T(t, fileValue(n, "/services/web/a") == first)
+		r.Update([]byte(second))
+		poll.Until(t, "the second value", func() bool { return fileValue(n, "/services/web/a") == second })
+		assert.Equal(t, nil, r.Problem())
+
+		_, err := c.Register(t.Context(), "web", "b", []byte(first+"a"))
+		assert.T(t, errors.Is(err, ErrValueTooLarge), err)
+	})
 }

@@ -145,6 +145,22 @@ def check_saved_copy(db: doozer.Client, copy: Path, directory: str) -> None:
             copy.write_text(json.dumps({**told, "files": raw}), encoding="utf-8")
 
 
+def check_stored_copy(db: doozer.Client, copy: Path) -> None:
+    """The fields of an instance in a saved copy keep the format in which they were released."""
+    stored = (
+        '[{"path":"/stored/a","rev":1,"value":"","instance":{"address":"h:80","host":"h","port":80,"priority":1,'
+        '"weight":2,"tags":["eu"],"rank":2,"share":2,"meta":{"zone":"a"},"warning":true}},'
+        '{"path":"/stored/b","rev":1,"value":"h:81","instance":{"unusable":"no address"}}]'
+    )
+    with socket.create_server(("127.0.0.1", 0)) as silent, doozer.Client(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.2) as down:
+        with mock.patch.object(db._nodes, "addresses", down._nodes.addresses):
+            db.discover("/stored", save=copy).close()
+        copy.write_text(json.dumps({**json.loads(copy.read_text(encoding="utf-8")), "files": json.loads(stored)}), encoding="utf-8")
+        with down.discover("/stored", copy, 0.01) as service:
+            fields = [(i.name, i.address, i.host, i.port, i.priority, i.weight, list(i.tags), dict(i.meta), i.warning) for i in service.instances]
+    assert fields == [("a", "h:80", "h", 80, 1, 2, ["eu"], {"zone": "a"}, True)], fields
+
+
 def check_relisting(db: doozer.Client, copy: str) -> None:
     """After a restore, a service keeps its servers until all are back, or until the cluster grants locks."""
     root, nodes, asked = db.get("/ctl/id").text, db._nodes, threading.Semaphore(0)
@@ -194,6 +210,7 @@ with doozer.Client(URL, timeout=60) as client, tempfile.TemporaryDirectory() as 
     check_any_order(client)
     for saved in ["/values", *(f"/standbys/{i}" for i, case in enumerate(TABLE["services"]) if case["files"])]:
         check_saved_copy(client, Path(folder, saved.replace("/", "-")), saved)
+    check_stored_copy(client, Path(folder, "stored"))
     check_relisting(client, folder + "/back")
     if "ON_LOOP" not in globals():
         check_fork(client)

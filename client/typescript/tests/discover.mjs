@@ -53,6 +53,20 @@ async function readsBothKindsOfCopies() {
   await until("the copy has the fields again", () => JSON.parse(readFileSync("raw.json", "utf8")).files.every((file) => file.instance));
 }
 
+/** The fields of an instance in a saved copy keep the format in which they were released. */
+async function readsStoredFields() {
+  const files = JSON.parse(`[
+    {"path":"/services/stored/a","rev":1,"value":"","instance":{"address":"h:80","host":"h","port":80,"priority":1,
+      "weight":2,"tags":["eu"],"rank":2,"share":2,"meta":{"zone":"a"},"warning":true}},
+    {"path":"/services/stored/b","rev":1,"value":"h:81","instance":{"unusable":"no address"}}]`);
+  await db.discover("stored", { save: "stored.json" });
+  await reopen();
+  writeFileSync("stored.json", JSON.stringify({ ...JSON.parse(readFileSync("stored.json", "utf8")), files }));
+  const { instances } = await duringOutage(() => db.discover("stored", { save: "stored.json", wait: 0 }));
+  const fields = instances.map((i) => [i.name, i.address, i.host, i.port, i.priority, i.weight, i.tags, { ...i.meta }, i.warning]);
+  assert.deepEqual(fields, [["a", "h:80", "h", 80, 1, 2, ["eu"], { zone: "a" }, true]]);
+}
+
 async function findsStandbys() {
   for (const [at, { case: name, files, active, standbys }] of table.services.entries()) {
     for (const [file, value] of Object.entries(files)) await db.set(`/services/s${at}/${file}`, value);
@@ -162,7 +176,7 @@ async function keepsServersWhileRelisting() {
   globalThis.fetch = real;
 }
 
-for (const test of [parsesTheTable, readsBothKindsOfCopies, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
+for (const test of [parsesTheTable, readsBothKindsOfCopies, readsStoredFields, findsStandbys, picksByWeight, followsChanges, endsItsLoops, startsWithSavedCopy, keepsServersWhileRelisting]) {
   warnings.length = 0;
   await test();
   await reopen();

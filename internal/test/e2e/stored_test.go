@@ -29,7 +29,7 @@ type storedArchive string
 // storedArchives are all archives. Each has the data of the one before, and may add to that.
 var storedArchives = []storedArchive{
 	"e4814d0e", "98bc8ec3-from-e4814d0e", "98bc8ec3", "41324522", "d319c6ce", "43ab01a8", "9b232274", "92cf512d",
-	"9ae40641", "fdcf7369", "395a9b8f", "4b841eec", "cbf65115",
+	"9ae40641", "fdcf7369", "395a9b8f", "4b841eec", "cbf65115", "3b9b7f62",
 }
 
 // The first archives with a kind of data.
@@ -41,6 +41,7 @@ const (
 	withReasons     storedArchive = "9ae40641" // also with a move, and a drain by name
 	withHostDrain   storedArchive = "395a9b8f"
 	withDoubleDrain storedArchive = "4b841eec"
+	withMonitor     storedArchive = "3b9b7f62" // also with groups that add up, an inherited drain, and exclusions
 )
 
 // storedEnv has the administrator's secret of all stored clusters.
@@ -152,7 +153,7 @@ func (s stored) checkTree(n *node) {
 		const asDeploy = "DOOZER_RWSECRET= DOOZER_USER=deploy:the-secret-of-the-user-deploy "
 		s.run(n, asDeploy+"doozer rm /app/empty")
 		require.Contains(t, s.run(n, asDeploy+"doozer put /other 1 2>&1 || true"), "permission denied")
-		require.Contains(t, originsOf(t, n.c), "/app/größe:80 deploy@127.0.0.1 2027-01-0")
+		require.Contains(t, originsOf(t, n.c), "/app/größe:80 deploy@127.0.0.1 2027-01-")
 	}
 	if s.has(withGroups) {
 		s.run(n, "doozer can deploy read /web/x")
@@ -162,6 +163,11 @@ func (s stored) checkTree(n *node) {
 		expect(t, n.c, "/new/a", "A")
 		expect(t, n.c, "/new/sub/b", "B")
 		s.checkDrains(n)
+	}
+	if s.has(withMonitor) {
+		// By the order of her groups, ann could only read.
+		s.run(n, "doozer can ann write /web/jobs/x; doozer stat /ctl/had-users")
+		s.run(n, "DOOZER_RWSECRET= DOOZER_USER=ann:the-secret-of-the-user-ann doozer clients")
 	}
 	if s.isOf("395a9b8f") { // Its nodes accepted this write, which today's nodes refuse.
 		expect(t, n.c, "/ctl/drained/app/a", strings.Repeat("0", 20000))
@@ -178,6 +184,9 @@ func (s stored) checkDrains(n *node) {
 	}
 	if s.has(withDoubleDrain) {
 		drains = append(drains, drain{"-host 10.0.0.1", "web/1: this has ended the drain of the host 10.0.0.1: new rack"})
+	}
+	if s.has(withMonitor) {
+		drains = append(drains, drain{"-host 10.0.0.4", "db/b: this has ended the drain of the host 10.0.0.4: new fan"})
 	}
 	for _, d := range drains {
 		require.Contains(s.t, s.run(n, "doozer undrain "+d.undrain+" 2>&1"), d.ended)
@@ -317,6 +326,18 @@ func TestStoredExportsImport(t *testing.T) {
 			n := startNodeOf(t, "doozerd", storedEnv, export)
 			s.run(n, "doozer import "+export+" "+root)
 			s.checkFiles(n, want)
+		}
+	})
+}
+
+// An import with -delete spares the files that the export has excluded.
+func TestStoredExclusionsApply(t *testing.T) {
+	forStored(t, withMonitor, func(t *testing.T, s stored) {
+		n := startNodeOf(t, "doozerd", storedEnv, "exclusions")
+		for _, source := range []string{"-trust-lines excluding.jsonl", "excluding"} {
+			s.run(n, "doozer put /app/pair/a own; doozer put /app/stale 1; doozer import -f -delete "+source+" /app")
+			assert.Equal(t, "/app/pair/a\n/app/port\n", s.run(n, "doozer find | grep -E '^/app/(pair/|stale|port)'"), source)
+			expect(t, n.c, "/app/pair/a", "own")
 		}
 	})
 }

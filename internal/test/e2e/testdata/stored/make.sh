@@ -6,7 +6,7 @@
 # PROGRAMS/COMMIT has doozerd, doozer and doozer-backup of that release. With FOUNDER, nodes of that
 # earlier release begin the cluster, so it keeps their format.
 set -euo pipefail
-commits='e4814d0e 98bc8ec3 41324522 d319c6ce 43ab01a8 9b232274 92cf512d 9ae40641 fdcf7369 395a9b8f 4b841eec cbf65115'
+commits='e4814d0e 98bc8ec3 41324522 d319c6ce 43ab01a8 9b232274 92cf512d 9ae40641 fdcf7369 395a9b8f 4b841eec cbf65115 3b9b7f62'
 programs=$1 commit=$2 founder=${3:-$2}
 archive=$PWD/$commit${3:+-from-$3}.tar.gz
 addrs=(127.0.0.1:7191 127.0.0.1:7192 127.0.0.1:7193)
@@ -87,6 +87,22 @@ if since 9ae40641; then
 	kill "${servers[@]}"
 	wait "${servers[@]}" || true
 fi
+if since 3b9b7f62; then
+	doozer user add @audit monitor read '/**'
+	echo the-secret-of-the-user-ann | doozer user add -secret - ann @web
+	doozer user rule @web write '/web/jobs/**'
+	doozer user join @audit ann
+	# A server with a warning, and then one that inherits the drain of its host.
+	doozer register -check 'echo disk at 81%; exit 1' -check-warn 1 -meta zone=eu db/a 10.0.0.4:80 sleep 600 &
+	servers=($!)
+	await doozer stat /services/db/a
+	doozer drain -f -m 'new fan' -host 10.0.0.4
+	doozer register db/b 10.0.0.4:81 sleep 600 &
+	servers+=($!)
+	await doozer stat /ctl/drained/services/db/b
+	kill "${servers[@]}"
+	wait "${servers[@]}" || true
+fi
 if [ "$founder" = 395a9b8f ]; then # Later nodes refuse these writes, but have to replay them.
 	DOOZER_RWSECRET='' DOOZER_USER=deploy:the-secret-of-the-user-deploy put /ctl/drained/app/a "$(printf %020000d 0)"
 	put /ctl/raised-max-bytes/x 1
@@ -107,6 +123,10 @@ flush ended
 doozer-backup snapshot -o snapshot
 doozer export /app export.jsonl
 doozer-backup export snapshot '/app/**' >backup-export.jsonl
+if since 3b9b7f62; then
+	doozer export -exclude pair /app excluding.jsonl
+	doozer export -exclude pair /app excluding
+fi
 [ "$commit" != d319c6ce ] || "$programs/$commit/mirror" "$peers" saved-copy
 kill $backup && wait $backup
 stop_all

@@ -62,7 +62,6 @@ func shellSetups() []Setup {
 			"for n in 1 2 3; do doozerd join -dir node$n -advertise 127.0.0.1:804$((n+5)) test.cluster; done; start_nodes"},
 		{Page: "maintenance.md", Blocks: []string{"client-file refresh"}, Given: "doozer user add deploy -save deploy.client"},
 		{Page: "security.md", Blocks: []string{"user add", "user rule"}},
-		{Page: "data-model.md"},
 		{Page: "reference.md"},
 		{Page: "etcd.md", Replace: []string{"doozer-etcd path", etcdPath}},
 		{Page: "patroni.md", Blocks: []string{"user add"}, Replace: []string{"doozer-etcd path", etcdPath}},

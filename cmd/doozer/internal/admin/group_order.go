@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ha/doozer/cmd/doozer/internal/subcmd"
+	"github.com/ha/doozer/cmd/internal/cli"
 	"github.com/ha/doozer/internal/rights"
 )
 
@@ -136,6 +137,29 @@ func findOrdered(ctx context.Context, inv *subcmd.Invocation, users []*rights.Us
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// placeGroup carries out "user join -at": it moves one of the user's groups to a position, from 1. The flag asks for
+// the permissions of that order, so placeGroup fails unless the groups add up to the same ones.
+func placeGroup(ctx context.Context, inv *subcmd.Invocation, u *rights.User, group string, place int) error {
+	if place < 1 || place > len(u.Groups) {
+		return cli.Usagef("invalid -at %d for the groups of %s: use a position from 1 to %d", place, u.Name, len(u.Groups))
+	}
+	u.Groups = slices.Insert(slices.DeleteFunc(u.Groups, func(g string) bool { return g == group }), place-1, group)
+
+	groups, err := readConcerned(ctx, inv, nil)
+	if err != nil {
+		return err
+	}
+	const advice = "groups add up, and have no order: leave out -at"
+	switch found, complete := groups.orderDifferences(u); {
+	case len(found) > 0:
+		d := found[0]
+		return cli.Usagef("%s would get %s and not %s for files such as %s, because %s", u.Name, d.added, d.ordered, d.path, advice)
+	case !complete:
+		return subcmd.UsageError(advice)
+	}
+	return nil
 }
 
 // maxNamesShown limits the names of users in a message.

@@ -91,9 +91,9 @@ func (c *userChange) checkFlags(what string, args []string) error {
 	switch {
 	case c.admin && what != "add":
 		return subcmd.UsageError("-admin is only for user add")
-	case c.place != 0 && (what == "join" || what == "leave"):
+	case c.place != 0 && what == "leave":
 		return subcmd.UsageError("groups add up, and have no order: leave out -at")
-	case c.place != 0 && (what != "rule" || slices.Index(args, rights.MonitorWord) > 0):
+	case c.place != 0 && what != "join" && (what != "rule" || slices.Index(args, rights.MonitorWord) > 0):
 		return subcmd.UsageError("-at is only for user rule with a glob")
 	case c.ttl != 0 && what != "join":
 		return subcmd.UsageError("-ttl is only for user join")

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -37,10 +38,9 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		if err != nil {
 			return err
 		}
-		isIn, oldEnd := slices.Contains(u.Groups, group), u.Until[group]
+		isIn, oldEnd, oldText := slices.Contains(u.Groups, group), u.Until[group], u.Text()
 		switch {
-		case isIn == add && oldEnd.Equal(until):
-			continue
+		case isIn == add && oldEnd.Equal(until): // only -at can change the user
 		case !add:
 			u.Groups = slices.DeleteFunc(u.Groups, func(g string) bool { return g == group })
 		case !isIn:
@@ -51,6 +51,14 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 			notes = append(notes, "the membership of "+name+" had no TTL, and now has one")
 		}
 		u.SetEnd(group, until)
+		if c.place != 0 {
+			if err := placeGroup(ctx, c.inv, u, group, c.place); err != nil {
+				return err
+			}
+		}
+		if bytes.Equal(oldText, u.Text()) {
+			continue
+		}
 		if _, err := rights.Parse(name, u.Text()); err != nil {
 			return validate.Error(name + ": " + err.Error())
 		}

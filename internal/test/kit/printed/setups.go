@@ -106,6 +106,8 @@ func systemSetups() []Setup {
 			Page: "kubernetes-runbook.md", Test: InKubernetes, Blocks: []string{"--replicas=5"},
 			Given: "helm install doozer doc/kubernetes/chart",
 		},
+		// The steps of a rotation also have "doozerd roll", so their row has to come first.
+		{Page: "maintenance.md", Blocks: []string{"doozerd rotate"}, Once: "Each run is meant to replace the secrets and the CA."},
 		{Page: "maintenance.md", Test: "TestMaintenanceUnderSystemd", Blocks: []string{"doozerd roll", "ReadWritePaths"}},
 		{Page: "upgrade.md", Test: "TestMaintenanceUnderSystemd", Blocks: []string{"doozerd roll"}},
 		{Page: "moving.md", Test: "TestImportFromZooKeeper", Blocks: []string{"zookeeper://"}},
@@ -128,7 +130,6 @@ func singleRuns() []Setup {
 		{Page: "durability.md", Blocks: []string{"'false now'", "durable true"}, Once: repair},
 		{Page: runbook, Blocks: []string{"idle="}, Once: repair},
 		{Page: "security.md", Blocks: []string{"join -ttl"}, Once: "Each run is meant to begin the membership's TTL again."},
-		{Page: "maintenance.md", Blocks: []string{"doozerd rotate"}, Once: replaces},
 		{Page: runbook, Blocks: []string{"delete secret doozer-tls"}, Once: replaces},
 		{Page: kubernetes, Blocks: []string{"-may-bootstrap"}, Once: permit},
 		{Page: "install.md", Blocks: []string{"-may-bootstrap"}, Once: permit},

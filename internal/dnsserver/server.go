@@ -1,5 +1,5 @@
 // Package dnsserver answers DNS queries for the services that are registered in a store. The answers
-// come from memory, so the cluster needs no quorum for them. doc/services.md is the manual. The type
+// come from memory, so the cluster needs no quorum for them. doc/dns.md is the manual. The type
 // node is one name in the DNS zone, not a doozerd process.
 //
 // Reading order: zone.go has the names and their records, domain.go the names in further domains and in

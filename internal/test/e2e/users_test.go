@@ -23,7 +23,7 @@ func TestUsersByHand(t *testing.T) {
 	commandWithOutput := regexp.MustCompile(`(?m)^    \$ (.*)\n((?:    [^$\n].*\n)*)`)
 	maintenance := readPage(t, "maintenance.md")
 	text := readPage(t, "security.md").text +
-		maintenance.section(t, "Replace a client file") + maintenance.section(t, "Refresh a client file")
+		maintenance.section(t, "Rotate a user's secret") + maintenance.section(t, "Refresh a client file")
 	steps := commandWithOutput.FindAllStringSubmatch(text, -1)
 	assert.T(t, len(steps) >= 20, len(steps))
 

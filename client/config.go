@@ -290,7 +290,7 @@ func (cfg Config) withEnv(getenv func(key string) string) Config {
 // client file in DOOZER_CLIENT_FILE, or the address in DOOZER_URI. If neither is set, it uses the
 // client file ~/.doozer-client, or /etc/doozer/client, or else the address 127.0.0.1:8046.
 // It returns an error if the two variables name different clusters, or if an empty or unknown variable
-// would lead to another cluster or login: see doc/reference.md#which-cluster. [Config.WithEnv] lists the
+// would lead to another cluster or login: see doc/client-reference.md#which-cluster. [Config.WithEnv] lists the
 // other variables.
 func DialEnv(ctx context.Context) (*Client, error) { return Config{}.DialEnv(ctx) }
 

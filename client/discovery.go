@@ -17,7 +17,7 @@ import (
 var ErrNoInstance = errors.New("no active instance")
 
 // Instance is one server of a service, as its registered value describes it: an address, or JSON with
-// the keys that doc/reference.md lists.
+// the keys that doc/service-reference.md lists.
 type Instance struct {
 	Name    string // the name of its file in the service's directory
 	Address string // host:port for net.Dial or a URL, or only the host if Port is 0

@@ -16,7 +16,7 @@ import (
 //
 // The holder may still be working, so the node gives it time to stop: it ends the session, and the lock passes on
 // after the session's lease and lock-delay. Where that would also delete other files of the session, the node
-// refuses the write with [ErrLockHeld]. See doc/reference.md#end-a-session.
+// refuses the write with [ErrLockHeld]. See doc/lock-reference.md#end-a-session.
 type Holder int32
 
 // The values for [WithHolder].

@@ -60,13 +60,13 @@ func Moved() map[string]string {
 		}
 	}
 
-	moveSections("clients.md", "reference.md", "which-cluster")
+	moveSections("clients.md", "client-reference.md", "which-cluster")
 	moveSections("kubernetes.md", "kubernetes-runbook.md", "change-the-number-of-nodes restore")
 	moveSections("operations.md", "maintenance.md", "checks-for-scripts")
 	moveSections("production.md", "troubleshooting.md", "if-join-refuses")
 	moveSections("recover.md", "recover-rare.md", `a-log-entry-has-two-values a-node-has-given-up-its-tree
 		acknowledged-writes-are-missing nodes-crash-at-a-change raise-the-revisions the-trees-differ`)
 	moveSections("security.md", "maintenance.md", "refresh-a-client-file rotate-the-secrets-and-the-ca")
-	moveSections("sessions.md", "reference.md", "end-a-session")
+	moveSections("sessions.md", "lock-reference.md", "end-a-session")
 	return moved
 }

@@ -148,7 +148,9 @@ func TestManualHasHabits(t *testing.T) {
 	text, err := os.ReadFile(page)
 	assert.Equal(t, nil, err)
 
-	want, _, _ := strings.Cut(string(text), "\n## ")
+	const marker = "<!-- \"make man\" writes the rest of this page from cmd/doozer/habits.go. -->\n"
+	want, _, _ := strings.Cut(string(text), marker)
+	want += marker
 	for _, tool := range habitTable() {
 		if !slices.Contains([]string{"etcdctl", "consul", "zkCli"}, tool.tool) {
 			continue // the page is for people who move from another coordination store

@@ -56,7 +56,7 @@ type Given struct {
 // address that it does not list. If the program has its own secret, a default file is returned without
 // its secret.
 //
-// doc/reference.md#which-cluster states the rule. The clients for Python and TypeScript follow it too, and
+// doc/client-reference.md#which-cluster states the rule. The clients for Python and TypeScript follow it too, and
 // client/testdata/environment.json tests all of them.
 func (g Given) Choose() (addr string, f *File, err error) {
 	if err := g.checkEmptyCluster(); err != nil {

@@ -1,4 +1,4 @@
-// Finds a program's cluster from a client file or the environment. doc/reference.md#which-cluster states the rule, and
+// Finds a program's cluster from a client file or the environment. doc/client-reference.md#which-cluster states the rule, and
 // client/testdata/environment.json tests it in all programs and libraries.
 import { ClientFile, checkPrivate, type Files, type Process, type Source, splitAddresses, unquote } from "./client_file.js";
 import { importBuiltin } from "./disk.js";

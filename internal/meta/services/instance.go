@@ -1,5 +1,5 @@
 // Package services reads the registered instances of services, and decides on their states. The manual
-// of their files is doc/reference.md.
+// of their files is doc/service-reference.md.
 //
 // An instance is listed while its file is at the registered path, where callers find it. It is unlisted
 // while the file is in ctl.Unhealthy instead. A drain mark is a file in ctl.Drained that takes an

@@ -86,8 +86,9 @@ func tryServices(s *shell) {
 	s.setLease(longLease)
 }
 
-// tryReference types reference.md.
+// tryReference types the pages for look-up that have transcripts.
 func tryReference(s *shell) {
 	s.alsoAwaited = []string{"doozer get /ctl/unhealthy/services/web/a", "doozer services db"}
 	s.follow(docs + "reference.md")
+	s.follow(docs + "service-reference.md")
 }

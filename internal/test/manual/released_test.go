@@ -17,7 +17,8 @@ func TestReleasedAlertsKeepTheirTargets(t *testing.T) {
 		"operations": "prometheus-and-grafana",
 		"recover": `a-certificate-expires a-journal-fails a-member-is-cut-off a-member-is-missing a-node-is-slow
 			a-node-refuses-clients after-a-recovery nodes-wait quorum-is-lost the-backup-is-behind
-			the-addresses-lead-to-different-clusters the-store-is-full two-clusters-have-met writes-are-not-saved`,
+			the-addresses-lead-to-different-clusters the-store-is-full the-trees-differ two-clusters-have-met
+			writes-are-not-saved`,
 		"services":        "alerts",
 		"troubleshooting": "tls-and-secrets",
 	} {

@@ -1,6 +1,6 @@
 """Finds a program's cluster in the environment.
 
-doc/reference.md#which-cluster states the rule, and client/testdata/environment.json tests it in all programs and libraries.
+doc/client-reference.md#which-cluster states the rule, and client/testdata/environment.json tests it in all programs and libraries.
 """
 
 from __future__ import annotations

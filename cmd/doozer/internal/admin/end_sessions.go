@@ -36,7 +36,7 @@ shows them first, and asks. Needs an administrator or DOOZER_RWSECRET.
     $ doozer end-sessions -f -unused jobs
 
 - A lock passes on once its holder has had time to stop: see
-  "doozer help doc/reference.md#end-a-session".
+  "doozer help doc/lock-reference.md#end-a-session".
 - -unused spares a session that gets a file while the command runs. To ensure
   that, it needs a moment without other writes, and tries until it finds one.
 - For clients without a user, give their address, as "doozer status" prints it.

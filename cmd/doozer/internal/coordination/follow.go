@@ -71,7 +71,7 @@ func awaitChangeOrRetry(ctx context.Context, files *render.Files, pause time.Dur
 
 const savedHelp = `- -saved keeps the last valid files on disk, so that doozer can start while the
   cluster is down. For invalid files, see
-  "doozer help doc/reference.md#check-before-use".
+  "doozer help doc/client-reference.md#check-before-use".
 `
 
 // addSavedFlags adds the flags for a saved copy.

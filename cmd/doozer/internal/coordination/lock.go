@@ -37,7 +37,7 @@ transaction can check the lock:
   holds the lock. Waiters keep their places during an outage.
 - -holders 3 makes the lock a semaphore: the three oldest hold it, each with its
   own token. While it is in use, another number is refused with exit status 64.
-  See "doozer help doc/sessions.md#semaphores".
+  See "doozer help doc/lock-reference.md#rules-of-semaphores".
 - A released lock passes on at once. If the holder dies or is partitioned, the
   lock passes on after lease + grace, by default 16 to 17 s, so commands do not
   overlap. See "doozer help doc/sessions.md#lock-failover".
@@ -277,7 +277,7 @@ var LocksVerb = subcmd.Verb{
 - A holder whose session was ended keeps its row while it has time to stop. The
   row says when the lock passes on.
 - To break a lock, end the holder's session: "doozer rm /ctl/sess/<session>".
-  See "doozer help doc/reference.md#end-a-session".
+  See "doozer help doc/lock-reference.md#end-a-session".
 - -o json prints the whole queue, holders first. A semaphore also has "limit",
   and the number of its present holders in "held". A file that blocks the queue
   has an empty "session", and its path in "obstacle". The file of an ended

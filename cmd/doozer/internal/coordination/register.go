@@ -49,7 +49,7 @@ Otherwise /ctl/unhealthy/<path> says why.
 - Several checks run in their order, and all must pass or warn. They share the
   other -check flags, so each -check-http gets all headers.
 - -meta turns the value into JSON with metadata, which callers can read. See
-  "doozer help doc/reference.md#metadata".
+  "doozer help doc/service-reference.md#metadata".
 - Shutdown is graceful: on SIGTERM, SIGINT or -stop-signal, doozer deletes the
   file, waits for -drain, and then signals the command. See
   "doozer help doc/guide-deployment.md".

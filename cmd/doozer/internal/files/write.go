@@ -119,7 +119,7 @@ var DelVerb = subcmd.Verb{
 - A directory disappears with its last file. See also "doozer deldir".
 - Deleting /ctl/sess/<session>, or the file by which a session holds a lock,
   ends that session. Its locks pass on once their holder has had time to stop:
-  see "doozer help doc/reference.md#end-a-session". The deletion of a lock's
+  see "doozer help doc/lock-reference.md#end-a-session". The deletion of a lock's
   file is refused if its session has other files.
 - Exit status 5: the file was written or deleted after <rev>.
 `,

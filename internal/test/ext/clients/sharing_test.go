@@ -202,7 +202,7 @@ func (tr *costTrial) countHandshakes() error {
 	return nil
 }
 
-// The costs of doc/reference.md hold for a typical program. A stall of the machine rightly costs
+// The costs of doc/client-reference.md hold for a typical program. A stall of the machine rightly costs
 // handshakes, so the programs wait for late answers. The tests of late calls count those.
 func TestCostOfTypicalProgram(t *testing.T) {
 	testenv.SkipIfShort(t)

@@ -1,7 +1,7 @@
 package rules
 
 // The node reads the value of an instance, and says which instances are active. The expected fields are those of
-// "Addresses, weights and standbys" in doc/reference.md.
+// "Addresses, weights and standbys" in doc/service-reference.md.
 func instanceCases() []ruleCase {
 	// at returns the instance for the value 10.0.0.1:80, or for JSON with that host and port.
 	at := func(name string, priority, weight int, isStandby bool) instance {

@@ -48,6 +48,32 @@ watch, wait, wait-durable, register, session; lock and elect without -n;
 template and exec without -once; leader with -follow.
 `
 
+// synonyms returns the manual's words for those that people know from other systems.
+func synonyms() map[string]string {
+	return map[string]string{
+		"acl":        "permission",
+		"add":        "create",
+		"change":     "rotate replace",
+		"create":     "add",
+		"credential": "secret",
+		"delete":     "remove",
+		"docker":     "container",
+		"golang":     "go",
+		"javascript": "typescript",
+		"k8s":        "kubernetes",
+		"key":        "file",
+		"migrate":    "move",
+		"mutex":      "lock",
+		"node":       "member machine",
+		"password":   "secret",
+		"revert":     "undo",
+		"role":       "group",
+		"server":     "node member machine",
+		"ssl":        "tls",
+		"update":     "upgrade",
+	}
+}
+
 // helpTopics returns what doozer explains besides its verbs and flags.
 func helpTopics() []cli.Topic {
 	return []cli.Topic{

@@ -78,6 +78,8 @@ func program(inv *subcmd.Invocation) *cli.Program {
 		Manual:  doc.Pages,
 		Outside: doc.Outside(),
 		Moved:   doc.Moved(),
+
+		Synonyms: synonyms(),
 	}
 	inv.GlobalFlags(p.Flags)
 	return p

@@ -34,6 +34,9 @@ type Program struct {
 	Outside map[string]string // the texts of further pages, by their paths in the repository
 	Moved   map[string]string // the present place of each former "page.md" or "page.md#anchor"
 
+	// Synonyms maps a word that people search for to the manual's words for it, with spaces between them.
+	Synonyms map[string]string
+
 	// Others, if not nil, maps other tools' names for verbs to this program's names. It is a function
 	// because only a wrong guess needs the map.
 	Others func() map[string]string

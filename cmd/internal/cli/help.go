@@ -17,7 +17,7 @@ func (p *Program) helpVerb() *Verb {
 			"\n\n    $ " + p.Name + " help " + p.Groups[0].Verbs[0].Name + "\n",
 		Run: func(args, _ []string) error {
 			if len(args) > 1 {
-				return p.printMatches(p.Out, strings.Join(args, " "))
+				args = []string{strings.Join(args, " ")}
 			}
 			return p.Help(p.Out, args)
 		},
@@ -30,7 +30,8 @@ func (p *Program) helpVerb() *Verb {
 	}
 	if p.Manual != nil {
 		v.Args, v.Max, v.Brief = "[words]", -1, "list the subcommands, explain one, or search the manual"
-		v.Help += "\n" + wrapText("For other words, lists the subcommands, pages and sections that contain all of them. "+
+		v.Help += "\n" + wrapText("For other words, lists the subcommands, pages and sections that contain all of them, "+
+			"also in another form or as a synonym. Matching headings come first. "+
 			"The exit status is then 64, as for any unknown subcommand.", screen) +
 			"\n\n    $ " + p.Name + " help rotate secret\n"
 	}
@@ -47,6 +48,8 @@ func (p *Program) Help(out io.Writer, words []string) error {
 			return p.printPage(out, page[1], page[2])
 		case words[0] == manualTopic:
 			return p.listPages(out)
+		case asksForTutorial(words[0]):
+			return p.listTutorial(out)
 		}
 	}
 
@@ -189,7 +192,7 @@ const flagsTopic = "flags"
 func (p *Program) topicNames() []string {
 	names := append([]string{flagsTopic}, p.ownTopicNames()...)
 	if p.Manual != nil {
-		names = append(names, manualTopic)
+		names = append(names, tutorialTopic, manualTopic)
 	}
 	if p.Next != "" {
 		names = append(names, allTopic)

@@ -12,18 +12,12 @@ import (
 	"github.com/ha/doozer/internal/text/lazy"
 )
 
-// manualTopic is the topic of the help that lists the pages of the manual.
-const manualTopic = "manual"
-
 var (
 	// pageAddress matches a page and its section, as links, messages and alerts name them.
 	pageAddress = lazy.Regexp(`^(?:.*doc/|(?:\.\./)+)?([^#]+\.md)(?:#(.*))?$`)
 
 	headingLine = lazy.Regexp(`^(#+) +(.*)`)
 	notInAnchor = lazy.Regexp(`[^\p{L}\p{N} _-]`)
-
-	// renamedHeading matches a heading, and below it the anchors of its former names, which links still use.
-	renamedHeading = lazy.Regexp(`(?m)^(#+ +(.*)\n)(<a id=".*"></a>)\n`)
 
 	// hiddenComment matches a comment for tests or generators, on its own line or within one.
 	hiddenComment = lazy.Regexp(`(?m)^<!--.*-->\n| <!--.*?-->`)
@@ -49,21 +43,6 @@ func (p *Program) readPages() (pages []page, err error) {
 		pages = append(pages, page{path, p.Outside[path]})
 	}
 	return pages, nil
-}
-
-// listPages prints the name and the title of each page of the manual.
-func (p *Program) listPages(out io.Writer) error {
-	pages, err := p.readPages()
-	if err != nil {
-		return err
-	}
-	var items []Item
-	for _, page := range pages {
-		items = append(items, Item{Name: page.path, Text: titleOf(page.text)})
-	}
-	_, err = fmt.Fprintf(out, "\"%s help <page>\" prints a page of the manual, and <page>#<heading> a section.\n\n%s",
-		p.Name, formatColumns(items))
-	return err
 }
 
 // currentPlace translates a manual page and anchor that may have moved into their present location. If
@@ -92,7 +71,7 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 
 	text := visibleText(pages[i].text)
 	if anchor != "" {
-		text = sectionOf(text, currentAnchor(pages[i].text, anchor))
+		text = sectionOf(text, anchor)
 	}
 	if text == "" {
 		return Usagef("the page has no section %.80q (%s help %s prints all)", anchor, p.Name, pages[i].path)
@@ -125,11 +104,8 @@ func wrapProse(page string, width int) string {
 	return b.String()
 }
 
-// visibleText returns a page without the HTML that a browser hides: comments, and the old anchors of
-// renamed headings.
-func visibleText(page string) string {
-	return hiddenComment().ReplaceAllString(renamedHeading().ReplaceAllString(page, "$1"), "")
-}
+// visibleText returns a page without its comments, which a browser hides too.
+func visibleText(page string) string { return hiddenComment().ReplaceAllString(page, "") }
 
 // titleOf returns the first heading of a page.
 func titleOf(page string) string {
@@ -187,16 +163,6 @@ func sectionOf(page, anchor string) string {
 		}
 	}
 	return text.String()
-}
-
-// currentAnchor translates the former anchor of a renamed heading, and returns any other unchanged.
-func currentAnchor(page, anchor string) string {
-	for _, renamed := range renamedHeading().FindAllStringSubmatch(page, -1) {
-		if strings.Contains(renamed[3], `<a id="`+anchor+`">`) {
-			return anchorOf(renamed[2])
-		}
-	}
-	return anchor
 }
 
 // anchorOf returns the name of a heading in links.

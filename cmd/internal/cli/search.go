@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/ha/doozer/internal/text/lazy"
 )
@@ -17,104 +16,48 @@ const (
 	shownSections = 10
 )
 
-// The weights of a match. Each occurrence in a text counts 1, up to maxOccurrences, so that a long
-// text does not outrank one that is about the word.
+// The points of a match. A keyword in a heading gets more points than any text, however often that has the keywords.
 const (
-	nameWeight     = 20
-	titleWeight    = 10
+	headingPoints  = 1000 // for each keyword in the heading or the name
+	coveragePoints = 500  // for a heading that has nothing but the keywords
+	pagePoints     = 600  // for a page whose title has a keyword, or a section whose shortcut has only keywords
+	contextPoints  = 400  // for each other keyword in the enclosing headings, or in the page's name and summary
+	tutorialPoints = 300  // for a section of the tutorial, which is written for newcomers
+	phrasePoints   = 100  // for a text that has the keywords next to each other
+	textPoints     = 200  // for a text that has each keyword maxOccurrences times
+
+	// maxOccurrences keeps a long text from outranking one that is about the keywords.
 	maxOccurrences = 8
 
-	wholeWeight   = 1 << 16          // the bonus for matching whole words, which outweighs the others
-	developWeight = -2 * wholeWeight // the penalty for a section in doc/dev
+	// backgroundPoints puts the changelog and the pages for contributors after all other pages, unless the
+	// keywords are the page's title.
+	backgroundPoints = -1 << 20
 )
 
-// markdownLink matches a link, and captures its text.
-var markdownLink = lazy.Regexp(`\[([^\]]*)\]\([^)]*\)`)
+// markdownLink matches a link, and captures its text and its target.
+var markdownLink = lazy.Regexp(`\[([^\]]*)\]\(([^)]*)\)`)
 
-// query holds the words of a search, each in lower case, without punctuation, and with a leading space.
-type query []string
+// candidate is a verb, a topic or a section, as a search sees it.
+type candidate struct{ name, heading, context, text string }
 
-func parseQuery(text string) (q query) {
-	for word := range strings.FieldsSeq(text) {
-		if word = searchable(word); word != " " {
-			q = append(q, word)
-		}
-	}
-	return q
-}
-
-// searchable returns the words of a text in lower case, without punctuation, each after a space.
-func searchable(text string) string {
-	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), isSeparator), " ")
-}
-
-// countWord counts the words of a searchable text that begin with word. If word is very short, it has to
-// match as a whole, so that "CA" does not find "can".
-func countWord(text, word string) int {
-	const minPrefix = 3
-	if len(strings.TrimSpace(word)) < minPrefix {
-		return strings.Count(text+" ", word+" ")
-	}
-	return strings.Count(joinCompound(text, word), word)
-}
-
-// joinCompound joins two adjacent words in text wherever together they spell word: "roll back" becomes
-// "rollback".
-func joinCompound(text, word string) string {
-	const minPart = 2
-	for at := len(" ") + minPart; at <= len(word)-minPart; at++ {
-		text = strings.ReplaceAll(text, word[:at]+" "+word[at:], word)
-	}
-	return text
-}
-
-// hasWholeWords reports whether text contains each word of the query, alone or with a grammatical
-// suffix: "lock" matches "locking", but "cas" does not match "case".
-func (q query) hasWholeWords(text string) bool {
-	text = searchable(text) + " "
-	for _, word := range q {
-		joined := joinCompound(text, word)
-		has := func(ending string) bool { return strings.Contains(joined, word+ending+" ") }
-		if !slices.ContainsFunc([]string{"", "s", "d", "ed", "ing", "ion"}, has) {
-			return false
-		}
-	}
-	return true
-}
-
-// rank returns the score by which results are sorted. It adds a bonus if the query matches whole words.
-func (q query) rank(name, title, text string) int {
-	score := q.score(name, title, text)
-	if score > 0 && q.hasWholeWords(name+" "+title+" "+text) {
-		score += wholeWeight
-	}
-	return score
-}
-
-// score rates an entry of the help. It returns 0 if the entry lacks one of the words.
-func (q query) score(name, title, text string) (total int) {
-	name, title, text = searchable(name), searchable(title), searchable(text)
-	rate := func(word string) int {
-		return nameWeight*min(countWord(name, word), 1) + titleWeight*min(countWord(title, word), 1) +
-			min(countWord(text, word), maxOccurrences)
-	}
-	for _, word := range q {
-		points := rate(word)
-		if points == 0 {
+// score rates a candidate. It returns 0 if the candidate lacks one of the keywords.
+func (q query) score(c candidate) (total int) {
+	name, heading, context, text := splitWords(c.name), splitWords(c.heading), splitWords(c.context), splitWords(c.text)
+	for _, k := range q {
+		inName, _, _ := k.search(name)
+		inHeading, _, _ := k.search(heading)
+		inContext, _, _ := k.search(context)
+		_, _, inText := k.search(text)
+		if inName+inHeading+inContext+inText == noFit {
 			return 0
 		}
-		total += points
+		total += max(headingPoints*int(max(inName, inHeading)), contextPoints*int(inContext)) / int(formFit)
+		total += 1 + textPoints*int(min(inText, maxOccurrences*formFit))/int(maxOccurrences*formFit)/len(q)
 	}
-
-	phrase := strings.Join(q, "")
-	if len(q) > 1 {
-		total += len(q) * rate(phrase)
+	if len(q) > 1 && q.isPhraseIn(text) {
+		total += phrasePoints
 	}
-	if joinCompound(title, phrase) == phrase {
-		total += titleWeight
-	}
-	return total
+	return total + coveragePoints*max(q.coverage(name), q.coverage(heading))/100
 }
 
 // excerpt returns a part of text that fits next to a name. It is around the first match, if any.
@@ -132,16 +75,19 @@ func (q query) excerpt(text string) string {
 	return line
 }
 
-// findFirst returns the index in words of the first match for the query's first word, or -1. It prefers
-// the match of a whole word to that of a prefix.
-func (q query) findFirst(words []string) int {
-	for i := range words {
-		next := strings.Join(words[i+1:min(i+2, len(words))], "")
-		if q[:1].hasWholeWords(words[i]+" "+next) && !q[:1].hasWholeWords(next) {
-			return i
+// findFirst returns the index of the field that has the best match for the query's first keyword, or -1.
+func (q query) findFirst(fields []string) int {
+	var words []string
+	var fieldOf []int
+	for i, field := range fields {
+		for _, word := range splitWords(field) {
+			words, fieldOf = append(words, word), append(fieldOf, i)
 		}
 	}
-	return slices.IndexFunc(words, func(word string) bool { return countWord(searchable(word), q[0]) > 0 })
+	if best, at, _ := q[0].search(words); best > noFit {
+		return fieldOf[at]
+	}
+	return -1
 }
 
 // markup matches code, and the signs of bold type and tables outside of code.
@@ -174,7 +120,7 @@ type match struct {
 // searchVerbs returns the verbs and topics that match.
 func (p *Program) searchVerbs(q query) (found []match) {
 	add := func(name, brief, text string) {
-		if score := q.rank(name, brief, text); score > 0 && name != "" {
+		if score := q.score(candidate{name: name, context: brief, text: text}); score > 0 && name != "" {
 			found = append(found, match{Item{name, brief}, score})
 		}
 	}
@@ -195,30 +141,54 @@ func (p *Program) searchManual(q query) (found []match, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, page := range pages {
-		if page.path == "doc/commands/"+p.Name+".md" { // this page only repeats the verbs and topics
-			continue
-		}
-		for _, s := range splitSections(visibleText(page.text)) {
-			address, name := page.path+"#"+s.anchor, ""
-			if s.level == 1 {
-				address, name = page.path, strings.TrimSuffix(strings.TrimPrefix(page.path, "doc/"), ".md")
-			}
-			_, body, _ := strings.Cut(s.text, "\n")
-			body = plainText(body)
-
-			// With the page's path, "python lock" finds the locks in the page about Python.
-			score := q.rank(name, s.title, page.path+" "+body)
-			if score == 0 {
-				continue
-			}
-			if strings.HasPrefix(page.path, "doc/dev/") && (s.level > 1 || searchable(s.title) != strings.Join(q, "")) {
-				score += developWeight
-			}
-			found = append(found, match{Item{address, cmp.Or(q.excerpt(body), s.title)}, score})
+	for _, e := range readEntries(pages) {
+		if e.path != "doc/commands/"+p.Name+".md" { // this page only repeats the verbs and topics
+			found = append(found, q.searchPage(e)...)
 		}
 	}
 	return found, nil
+}
+
+// searchPage returns the sections of a page that match. The first section stands for the page.
+func (q query) searchPage(e entry) (found []match) {
+	name := strings.TrimSuffix(strings.TrimPrefix(e.path, "doc/"), ".md")
+	isBackground := strings.HasPrefix(name, "dev/") || name == "CHANGELOG"
+	var enclosing []string // the headings, from the page's title downwards
+	for _, s := range splitSections(visibleText(e.text)) {
+		enclosing = enclosing[:min(len(enclosing), s.level-1)]
+		_, body, _ := strings.Cut(s.text, "\n")
+
+		// With the context, "python lock" finds the locks in the page about Python.
+		address := e.path + "#" + s.anchor
+		c := candidate{e.shortcuts[s.anchor], s.title, name + " " + strings.Join(enclosing, " "), body}
+		if s.level == 1 {
+			address, c.name, c.context = e.path, name, e.summary
+		}
+		enclosing = append(enclosing, s.title)
+
+		if q.score(c) == 0 { // most sections need not go through the slow plainText
+			continue
+		}
+		c.text = plainText(body)
+		score, ofTitle := q.score(c), 0
+		if score == 0 {
+			continue
+		}
+		if s.level == 1 {
+			ofTitle = q.coverage(splitWords(s.title))
+		}
+		if ofTitle > 0 || s.level > 1 && q.coverage(splitWords(c.name)) == 100 {
+			score += pagePoints
+		}
+		if e.number != "" {
+			score += tutorialPoints
+		}
+		if isBackground && ofTitle < 100 {
+			score += backgroundPoints
+		}
+		found = append(found, match{Item{address, cmp.Or(q.excerpt(c.text), s.title)}, score})
+	}
+	return found
 }
 
 // formatMatches lists the best matches below a title, or returns "" if there are none.
@@ -244,7 +214,10 @@ func (p *Program) search(words string) (string, error) {
 	if p.Manual == nil {
 		return "", nil
 	}
-	q := parseQuery(words)
+	q := parseQuery(words, p.Synonyms)
+	if len(q) == 0 {
+		return "", nil
+	}
 	sections, err := p.searchManual(q)
 	if err != nil {
 		return "", err
@@ -290,7 +263,7 @@ func (p *Program) noMatches(words string) HintedError {
 // output for the result.
 func (p *Program) suggestSearch(name string) error {
 	unknown := p.unknownVerb(name)
-	isPlainWord := searchable(name) == " "+name // safe to paste into a shell
+	isPlainWord := slices.Equal(splitWords(name), []string{name}) // safe to paste into a shell
 	if list, err := p.search(name); err == nil && list != "" && isPlainWord {
 		unknown.Hint = p.guessVerbs(name) + p.Name + " help " + name + " searches the manual"
 	}

@@ -64,8 +64,49 @@ func TestHelpPrintsSecondSectionWithSameTitle(t *testing.T) {
 }
 
 func TestExactTitleOutranksMentions(t *testing.T) {
-	q := parseQuery("tls")
-	assert.T(t, q.score("", "TLS", "") > q.score("", "Speed with TLS", strings.Repeat("TLS ", 100)))
+	q := parseQuery("tls", nil)
+	mentions := strings.Repeat("TLS ", 100)
+	assert.T(t, q.score(candidate{heading: "TLS"}) > q.score(candidate{heading: "Speed with TLS", text: mentions}))
+}
+
+func TestHeadingOutranksRunningText(t *testing.T) {
+	q := parseQuery("change password", map[string]string{"password": "secret"})
+	text := q.score(candidate{heading: "Databases", text: strings.Repeat("change the password ", 100)})
+	for _, c := range []candidate{
+		{heading: "A long heading about passwords and many other things", text: "changed"},
+		{heading: "Secrets", text: "changing"},
+	} {
+		assert.T(t, q.score(c) > text, c)
+	}
+}
+
+func TestKeywordsMatchOtherForms(t *testing.T) {
+	for _, c := range []struct {
+		typed, text string
+		want        fit
+	}{
+		{"adding", "add", formFit},
+		{"nodes", "node", formFit},
+		{"rotate", "rotation", formFit},
+		{"running", "runs", formFit},
+		{"retry", "retries", formFit},
+		{"watches", "watching", formFit},
+		{"rollback", "roll back", formFit},
+		{"back up", "backups", formFit},
+		{"DOOZER_CLIENT_FILE", "$DOOZER_CLIENT_FILE", formFit},
+		{"how do I lock?", "locks", formFit},
+		{"can", "can", formFit},
+		{"passwords", "secret", synonymFit},
+		{"config", "configuration", prefixFit},
+		{"cas", "cases", shortPrefixFit},
+		{"ca", "can", noFit},
+		{"along", "a long", noFit},
+	} {
+		for _, keyword := range parseQuery(c.typed, map[string]string{"password": "secret"}) {
+			got, _, _ := keyword.search(splitWords(c.text))
+			assert.Equal(t, c.want, got, c)
+		}
+	}
 }
 
 func TestSearchSaysWhatItOmits(t *testing.T) {
@@ -76,7 +117,7 @@ func TestSearchSaysWhatItOmits(t *testing.T) {
 func TestExcerptShowsTheMatch(t *testing.T) {
 	filler := strings.Repeat("something ", 20)
 	assert.Equal(t, "... something something (TLS) something something ...",
-		parseQuery("tls").excerpt(filler+"(TLS) "+filler))
+		parseQuery("tls", nil).excerpt(filler+"(TLS) "+filler))
 }
 
 func TestSearchOrderAndExcerpts(t *testing.T) {

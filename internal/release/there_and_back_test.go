@@ -29,16 +29,20 @@ const (
 const backupHost = "10.0.0.4"
 
 // "doozerd roll" takes a busy cluster with TLS and secrets from the latest release to this one, and back.
-// No call fails, and no write and no lock is lost.
+// No call fails, no write and no lock is lost, no server is unlisted, and no mirror misses a change. Between
+// each installation and its roll, the installed commands do their everyday work at the other release's nodes.
 //
 // The programs in testdata/busy run in Go, Python and TypeScript, each with the library of both releases,
 // and with its default lease. A program logs in as a restricted user, and takes DIRECTORY/lock once.
 // Each of its writers then creates the files DIRECTORY/data/WRITER/N, with the path as the value. Every
 // other write is a transaction that checks the lock. No write has a condition on its own file, so the
-// cluster would accept a duplicate. A program never repeats a call, and prints these lines:
+// cluster would accept a duplicate. A program also registers in the service busy, and mirrors
+// /app/settings/*, where a script creates the files 1, 2, 3 and so on. It never repeats a call, and prints
+// these lines:
 //
 //	locked SESSION TOKEN
 //	wrote PATH REVISION MILLISECONDS
+//	mirrors FILES HIGHEST-VALUE
 //	failed PATH ERROR
 //	lost
 func TestMaintenanceThereAndBack(t *testing.T) {
@@ -68,10 +72,71 @@ func TestMaintenanceThereAndBack(t *testing.T) {
 		t.Logf("the machine has stalled for %v", h.meter.LostSince(begun))
 	}()
 	h.startPrograms(t, programs)
-
+	h.startCommands("old")
+	h.prepareChores()
+	h.addOrderedUser()
 	oldRelease := h.checkRunningRelease(t)
-	assert.NotEqual(t, oldRelease, h.rollTo(t, *packages, programs))
-	assert.Equal(t, oldRelease, h.rollTo(t, *released, programs))
+
+	h.installFrom(t, *packages)
+	h.startCommands("new")
+	h.doChores(t, newAtOld)
+	h.roll(true, "", "-dry-run")
+	assert.NotEqual(t, oldRelease, h.rollBusy(t, programs))
+	h.doChores(t, newAtNew)
+	h.storeNewData()
+
+	h.downgradeUsers()
+	h.installFrom(t, *released)
+	h.doChores(t, oldAtNew)
+	assert.Equal(t, oldRelease, h.rollBusy(t, programs))
+	h.checkNewData()
+}
+
+// addOrderedUser creates a user whose permissions depend on the order of its groups.
+func (h hosts) addOrderedUser() {
+	h.expect(true, "sudo doozer user add @shop write '/shop/**' && doozer user add @audit read '/**'", "")
+	h.expect(true, "sudo doozer user add kim @shop @audit -save kim.client && doozer put /shop/title first", "")
+	h.expect(false, "doozer -client-file kim.client put /shop/title second", "permission denied")
+}
+
+// storeNewData lets the cluster store what the latest release never writes: a user whose groups add up, a
+// monitor, a membership with a TTL, an instance with metadata and a warning, and a drain that the node has made.
+func (h hosts) storeNewData() {
+	h.expect(false, "doozer -client-file kim.client put /shop/title second", "permission denied")
+	h.expect(true, "sudo doozer user list", "the groups of kim do not add up yet")
+	h.expect(true, "sudo doozer user upgrade -f", "kim: read becomes write for files such as /shop/x")
+	h.expect(true, "doozer -client-file kim.client put /shop/title second", "")
+	h.expect(true, "sudo doozer user add lee monitor read '/shop/**' -save lee.client && doozer user join -ttl 1h @shop lee", "")
+
+	h.background("warned", "doozer register -meta zone=a -check false -check-warn 1 web/warned 10.0.0.8:80 sleep infinity")
+	h.background("drained", "doozer register web/drained 10.0.0.9:80 sleep infinity")
+	h.await("sudo doozer services web/warned", "warning")
+	h.await("sudo doozer services web/drained", "no-check")
+	h.expect(true, "sudo doozer drain -m 'new disk' -ttl 1h -host 10.0.0.9", "/services/web/drained is drained")
+}
+
+// downgradeUsers takes the step that the manual demands before the old package is installed.
+func (h hosts) downgradeUsers() {
+	h.expect(false, "sudo doozer user downgrade", "-f confirms these changes")
+	h.expect(true, "sudo doozer user downgrade -f", "kim: write becomes read for files such as /shop/x")
+}
+
+// checkNewData checks what the latest release makes of the results of storeNewData and downgradeUsers.
+func (h hosts) checkNewData() {
+	for _, user := range []string{"kim", "lee"} {
+		h.expect(true, "doozer -client-file "+user+".client get /shop/title", "second")
+		h.expect(false, "doozer -client-file "+user+".client put /shop/title third", "permission denied")
+	}
+	h.expect(true, "sudo doozer services web/warned", "10.0.0.8:80")
+	h.expect(true, "sudo doozer get /services/web/warned", "zone")
+
+	h.expect(true, "sudo systemctl restart drained", "") // with the old doozer
+	h.await("sudo doozer services web/drained", "sleep[")
+	h.expect(true, "sudo doozer services web/drained", "new disk")
+	h.expect(false, "sudo doozer get /services/web/drained", "no such file")
+	h.expect(true, "sudo doozer undrain -host 10.0.0.9", "/services/web/drained is listed")
+
+	h.expect(true, "ssh "+backupHost+" sudo doozer-backup verify -d /var/lib/doozer-backup", " 0 damaged or missing")
 }
 
 // busyProgram is a program of testdata/busy with the library of one release.
@@ -107,15 +172,31 @@ func (h hosts) installPrograms(t *testing.T, folder, source string) []busyProgra
 	}
 }
 
-// startPrograms creates the user, and starts the programs and a watch that records each of their writes.
+// settingsScript creates a file in /app/settings twice a second, with the doozer that is installed at that moment.
+const settingsScript = `n=1
+while doozer -client-file app.client put /app/settings/$n $n; do n=$((n + 1)); sleep 0.5; done
+`
+
+// settingsTemplate renders the figures that the programs print about their mirrors, and a list of servers.
+const settingsTemplate = `{{$all := getvs "/app/settings/*"}}{{$highest := 0}}
+{{- range $all}}{{$highest = max $highest .}}{{end}}mirrors {{len $all}} {{$highest}}
+{{service "busy"}}
+`
+
+// startPrograms creates the user, and starts the programs, the script that changes their settings, and
+// watches that record each of their writes and each change of their registrations.
 func (h hosts) startPrograms(t *testing.T, programs []busyProgram) {
-	h.expect(true, "sudo doozer user add app write '/app/**' -save app.client", "")
+	h.expect(true, "sudo doozer user add app write '/app/**' write '/services/**' -save app.client", "")
 	h.expect(false, "doozer -client-file app.client put /other 1", "permission denied")
 	h.expect(false, "doozer -a 10.0.0.2 -tlsca app.client ls /app", "permission denied")
 
 	rev := strings.TrimSpace(h.at[firstHost].mustRun("doozer", "rev"))
 	h.background("renewals", "doozer watch -o json '/ctl/sess/*' >&2") // for the timeline
 	h.background("history", "doozer watch -o json -r "+rev+" '/app/*/data/**'")
+	h.background("listings", "doozer watch -o json -r "+rev+" '/services/busy/*'")
+	h.at[firstHost].write(home+"/settings.sh", settingsScript)
+	h.at[firstHost].write(home+"/settings.tmpl", settingsTemplate)
+	h.background("settings", "sh settings.sh")
 	for _, p := range programs {
 		h.background(p.unit, fmt.Sprintf("env DOOZER_CLIENT_FILE=app.client %s %s %d %d",
 			p.command, p.dir(), busyWriters, busyPause.Milliseconds()))
@@ -126,15 +207,26 @@ func (h hosts) startPrograms(t *testing.T, programs []busyProgram) {
 	h.awaitCalls(t, programs)
 }
 
-// rollTo installs the package from a folder on all hosts, rolls it out, and checks the cluster and the
-// programs. It returns the release that runs afterwards.
-func (h hosts) rollTo(t *testing.T, folder string, programs []busyProgram) (release string) {
+// startCommands starts a registration and a template with the installed doozer. They run until the test ends.
+func (h hosts) startCommands(age string) {
+	const doozer = "doozer -client-file app.client "
+	h.background("register-"+age, doozer+"register -check true busy/register-"+age+" 10.0.0.1:80 sleep infinity")
+	h.background("template-"+age, doozer+"template settings.tmpl template-"+age+".txt")
+	h.await("sudo cat template-"+age+".txt", "mirrors ")
+}
+
+// installFrom installs the package from a folder on all hosts.
+func (h hosts) installFrom(t *testing.T, folder string) {
 	deb := debsIn(t, folder, "doozer")[0]
 	for _, b := range h.at {
 		says(t, "cp", deb, b.path("/packages"))
 		b.mustRun("dpkg", "--no-triggers", "-i", "/packages/"+filepath.Base(deb))
 	}
+}
 
+// rollBusy rolls out the installed package, and checks the cluster and the programs. It returns the release
+// that runs afterwards.
+func (h hosts) rollBusy(t *testing.T, programs []busyProgram) (release string) {
 	before, rolling := h.readOutputs(t, programs), time.Now()
 	require.Contains(t, h.roll(true, "4123"), "Done: all machines")
 	after, took := h.readOutputs(t, programs), time.Since(rolling)
@@ -151,10 +243,53 @@ func (h hosts) rollTo(t *testing.T, folder string, programs []busyProgram) (rele
 	h.roll(true, "", "-strict")
 	h.expect(true, "sudo doozer status -wait -t 3m", "yes")
 	h.checkPrograms(t, programs)
-	if t.Failed() {
-		t.FailNow()
-	}
+	h.checkRegistrations(t, programs)
+	h.checkMirrors(t, programs)
 	return release
+}
+
+// checkRegistrations checks that each program and each "doozer register" is listed, and was never unlisted.
+// Those of this release are listed as soon as there is a new node.
+func (h hosts) checkRegistrations(t *testing.T, programs []busyProgram) {
+	names := []string{"register-old", "register-new"}
+	for _, p := range programs {
+		names = append(names, p.unit)
+	}
+	for _, name := range names {
+		h.await("sudo doozer get /services/busy/"+name, "10.0.0.1:80")
+	}
+
+	marker := fmt.Sprint("/services/busy/marker-", time.Now().UnixNano())
+	h.at[firstHost].mustRun("doozer", "put", marker, "10.0.0.1:80")
+	h.await("grep -F "+marker+" listings.out", marker)
+	changes := decodeLines[busyWrite](t, h.readWholeLines(t, "listings"))
+	for _, change := range changes {
+		if change.Value != "10.0.0.1:80" {
+			t.Errorf("%s was unlisted at revision %d", change.Path, change.Rev)
+		}
+	}
+	t.Logf("%d registrations are listed, after %d changes in their directory", len(names), len(changes))
+}
+
+// checkMirrors checks that the script has never failed, and that each mirror gets all files that the script
+// has created up to now. A mirror that has missed a file has fewer files than its highest value.
+func (h hosts) checkMirrors(t *testing.T, programs []busyProgram) {
+	assert.Equal(t, "ActiveState=active", h.at[firstHost].showUnit("settings", "ActiveState"))
+	created := len(strings.Fields(h.at[firstHost].mustRun("doozer", "getdir", "/app/settings")))
+	outputs := []string{"template-old.txt", "template-new.txt"}
+	for _, p := range programs {
+		outputs = append(outputs, p.unit+".out")
+	}
+	for _, output := range outputs {
+		var files, highest int
+		h.at[firstHost].until(fmt.Sprint(output, " reports the setting ", created), func() bool {
+			latest, _ := h.try("sudo grep ^mirrors " + output + " | tail -n 1")
+			_, err := fmt.Sscanf(latest, "mirrors %d %d\n", &files, &highest)
+			return err == nil && highest >= created
+		})
+		assert.Equal(t, highest, files, output)
+	}
+	t.Logf("%d mirrors have all %d settings", len(outputs), created)
 }
 
 // checkRunningRelease checks that each node, each journal and the backup run the release that is
@@ -223,6 +358,7 @@ func (h hosts) readOutputs(t *testing.T, programs []busyProgram) map[busyProgram
 				_, err = fmt.Sscan(rest, &w.Path, &w.Rev, &w.took)
 				w.took *= time.Millisecond
 				out.writes = append(out.writes, w)
+			case "mirrors": // see checkMirrors
 			case "lost":
 				out.lostLock = true
 			default:

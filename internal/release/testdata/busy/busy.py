@@ -14,6 +14,13 @@ def report(line):
     os.write(sys.stdout.fileno(), f"{line}\n".encode())
 
 
+def keep_reporting(settings):
+    """Prints the number of the mirror's files and their highest value after each change."""
+    for _ in settings.changes():
+        view = settings.view
+        report(f"mirrors {len(view)} {max((int(file.value) for file in view.values()), default=0)}")
+
+
 def keep_writing(db, lock, directory, pause):
     """Writes one file after the other in the directory, and prints the result of each call."""
     for n in itertools.count():
@@ -28,8 +35,10 @@ def keep_writing(db, lock, directory, pause):
 
 
 def main(directory, writers, pause_ms):
-    """Takes the lock, starts the writers, and exits when the lock is lost."""
+    """Starts the mirror and the registration, takes the lock, starts the writers, and exits when the lock is lost."""
     db = doozer.Client.from_file()
+    threading.Thread(target=keep_reporting, args=(db.mirror("/app/settings/*"),), daemon=True).start()
+    db.register("busy", os.path.basename(directory), "10.0.0.1:80", background=True)
     with db.session() as session, session.lock(f"{directory}/lock") as lock:
         report(f"locked {session.name} {lock.token}")
         for writer in range(int(writers)):

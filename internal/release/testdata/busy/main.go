@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path"
 	"strconv"
 	"time"
 
@@ -17,7 +18,7 @@ const callLimit = 10 * time.Second
 
 func main() { log.Fatal(run(context.Background(), os.Args[1], os.Args[2], os.Args[3])) }
 
-// run takes the lock, starts the writers, and returns when the lock is lost.
+// run starts the mirror and the registration, takes the lock, starts the writers, and returns when the lock is lost.
 func run(ctx context.Context, dir, writersText, pauseText string) error {
 	writers, err := strconv.Atoi(writersText)
 	if err != nil {
@@ -32,6 +33,15 @@ func run(ctx context.Context, dir, writersText, pauseText string) error {
 	if err != nil {
 		return err
 	}
+	settings, err := c.Mirror(ctx, "/app/settings/*")
+	if err != nil {
+		return err
+	}
+	go keepReporting(ctx, settings)
+	if _, err := c.RegisterInBackground("busy", path.Base(dir), []byte("10.0.0.1:80"), client.HealthCheck{}); err != nil {
+		return err
+	}
+
 	session, err := c.NewSession(ctx)
 	if err != nil {
 		return err
@@ -48,6 +58,22 @@ func run(ctx context.Context, dir, writersText, pauseText string) error {
 	<-lock.Done()
 	fmt.Println("lost")
 	return lock.Err()
+}
+
+// keepReporting prints the number of the mirror's files and their highest value after each change.
+func keepReporting(ctx context.Context, settings *client.Mirror) {
+	for view, err := range settings.Views(ctx) {
+		if err != nil {
+			fmt.Printf("failed mirror %q\n", err)
+			return
+		}
+		highest := 0
+		for file := range view.All() {
+			n, _ := strconv.Atoi(string(file.Value)) // the test notices a wrong value
+			highest = max(highest, n)
+		}
+		fmt.Println("mirrors", view.Len(), highest)
+	}
 }
 
 // keepWriting writes one file after the other in dir, and prints the result of each call.

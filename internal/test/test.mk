@@ -60,21 +60,21 @@ ETCD_PACKAGES = $$($(GO) -C $(ETCD) list -f '{{.Dir}}' ./...)
 # Many tests wait for nodes, so more packages run at a time than there are cores.
 AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 
-# The tests of the page that run with SHORT. Chromium takes seconds for each page.
+# The tests of the web UI that run with SHORT or FOR_CI. Chromium takes seconds for each page.
 WEB_SHORT := Browser(FollowsTree|Edits|ShowsValuesAsText|ShowsCluster)|TrackPrograms
-WEB_TESTS  = $(if $(SHORT),-run '^Test($(WEB_SHORT))$$') $(if $(REST),-skip '^Test($(WEB_SHORT))$$')
+WEB_TESTS  = $(if $(SHORT)$(FOR_CI),-run '^Test($(WEB_SHORT))$$')
 
 # The tests of Python and TypeScript that run with SHORT. The others wait for leases and faults in real time: see more-clients.
 CLIENTS_SHORT := Rules|Timers|Slips|FirstProgram|Package|Discover|FindsCluster|Secrets|HasCase|HTTPCases|Schemas|InstalledNode|TrackPrograms
 
-# The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, each part with real
-# processes and leases runs alone. The long suites have that time only for the clients, whose leases are the shortest.
+# The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, the parts with real
+# processes and leases run one at a time. The long suites have that time only for the clients, whose leases are the shortest.
 # Parts before & get only the processor time that the later stages leave, so they must not need the network.
-PARTS      := compile 'unit sim sources mutants kubernetes' programs e2e clients browser
+PARTS      := compile 'unit sources kubernetes' 'sim mutants &' programs e2e clients
 LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
 ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients rules etcd-users
-CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api' more-clients rules
+CI_PARTS   := $(LINT_PARTS) 'race e2e packages gateway programs shortchaos modules sources api' more-clients rules browser
 
 SUITE = $(GO) run ./internal/test/suite -needs "race=$$($(GO) env CC)" -needs clients=python3,node \
 	-needs more-clients=python3,node -needs rules=python3,node -needs browser=chromium,chromium-browser,google-chrome

@@ -20,6 +20,7 @@ const (
 )
 
 func TestNameService(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	s := newShell(t)
 	s.lease = expiryLease
@@ -30,6 +31,7 @@ func TestNameService(t *testing.T) {
 const countCandidates = "./bin/doozer find '/db/master/*' | wc -l"
 
 func TestMaster(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	s := newShell(t)
 	s.lease = expiryLease
@@ -38,6 +40,7 @@ func TestMaster(t *testing.T) {
 }
 
 func TestSavedMirror(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	s := newShell(t)
 	s.alsoAwaited = []string{"ls web.copy", "curl -s 127.0.0.1:8091"}
@@ -106,6 +109,7 @@ func TestShell(t *testing.T) {
 var applied = regexp.MustCompile(`(?m)^at revision (\d+): (.*)$`)
 
 func TestConfig(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	s := newShell(t)
 	s.follow(examples + "config/transcript.txt")

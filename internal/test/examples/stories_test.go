@@ -45,6 +45,7 @@ func (s *shell) tell(story []step) {
 }
 
 func TestConfigurationStory(t *testing.T) {
+	testenv.SkipIfShort(t)
 	t.Parallel()
 	testenv.NeedsTool(t, "git", "gunicorn", "jq")
 	const page, askService = "guide-configuration.md", "curl -s 127.0.0.1:8000"

@@ -691,9 +691,9 @@ type Request struct {
 	NoValue       *bool                  `protobuf:"varint,33,opt,name=no_value,json=noValue" json:"no_value,omitempty"`           // asks GET to leave out the value
 	Holder        *Request_Holder        `protobuf:"varint,34,opt,name=holder,enum=doozer.Request_Holder" json:"holder,omitempty"` // of a write
 	Instances     *bool                  `protobuf:"varint,35,opt,name=instances" json:"instances,omitempty"`                      // of LIST and FOLLOW: each file has Response.instance
-	Program       *string                `protobuf:"bytes,36,opt,name=program" json:"program,omitempty"`                           // of WATCH, WAIT and FOLLOW: the sender, as in "shop[311]@web7", for WATCHERS
-	Mirror        *string                `protobuf:"bytes,37,opt,name=mirror" json:"mirror,omitempty"`                             // of WATCH and FOLLOW: the watch feeds the mirror with this random id, which answers the flag ASK
-	Unlisted      *bool                  `protobuf:"varint,38,opt,name=unlisted" json:"unlisted,omitempty"`                        // of WATCH, WAIT and FOLLOW: the sender only saves or relays the changes, so WATCHERS leaves it out
+	Program       *string                `protobuf:"bytes,36,opt,name=program" json:"program,omitempty"`                           // The name under which WATCHERS lists the sender of a WATCH, WAIT or FOLLOW, as in "shop[311]@web7".
+	Mirror        *string                `protobuf:"bytes,37,opt,name=mirror" json:"mirror,omitempty"`                             // The random id of the mirror that a WATCH or FOLLOW feeds. That mirror answers the flag ASK.
+	Unlisted      *bool                  `protobuf:"varint,38,opt,name=unlisted" json:"unlisted,omitempty"`                        // WATCHERS leaves this WATCH, WAIT or FOLLOW out, because its sender only saves or relays the changes.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -241,26 +241,7 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 			n, "error", name)
 	}
 
-	ended := map[string]int64{
-		"full":      c.Ended.Full.Load(),
-		"crowded":   c.Ended.Crowded.Load(),
-		"slow":      c.Ended.Slow.Load(),
-		"unread":    c.Ended.Unread.Load(),
-		"malformed": c.Ended.Malformed.Load(),
-		"tls":       0,
-	}
-	ended["page crowded"] = s.conns.evicted.Load()
-	var handshakes secure.HandshakeCounts
-	if s.cfg.Keys != nil {
-		ended["tls"], handshakes = s.cfg.Keys.Refused(), s.cfg.Keys.Handshakes()
-	}
-	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Completed, "result", "completed")
-	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Failed, "result", "failed")
-	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Skipped, "result", "skipped")
-	for why, n := range ended {
-		counter(to, "connections_ended_total", endsHelp, n, "why", why)
-	}
-
+	s.connectionMetrics(to, c)
 	for with, traffic := range map[string]*proto.Traffic{"clients": &c.Clients, "nodes": &c.Nodes} {
 		counter(to, "received_bytes_total", "Bytes received from clients and from other nodes; without HTTP.",
 			traffic.Received.Load(), "from", with)
@@ -281,6 +262,29 @@ func (s *Server) countedMetrics(to metrics, c *tally.Counters) {
 	for port, n := range map[string]int64{load.TCP: c.TCP.Totals().Refusals, load.HTTP: http.Refusals} {
 		counter(to, "refusals_total",
 			"Failed logins, and requests denied by permissions, quotas or limits.", n, "port", port)
+	}
+}
+
+// connectionMetrics sends the counts of TLS handshakes, and of the connections that the node has ended.
+func (s *Server) connectionMetrics(to metrics, c *tally.Counters) {
+	ended := map[string]int64{
+		"full":      c.Ended.Full.Load(),
+		"crowded":   c.Ended.Crowded.Load(),
+		"slow":      c.Ended.Slow.Load(),
+		"unread":    c.Ended.Unread.Load(),
+		"malformed": c.Ended.Malformed.Load(),
+		"tls":       0,
+	}
+	ended["page crowded"] = s.conns.evicted.Load()
+	var handshakes secure.HandshakeCounts
+	if s.cfg.Keys != nil {
+		ended["tls"], handshakes = s.cfg.Keys.Refused(), s.cfg.Keys.Handshakes()
+	}
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Completed, "result", "completed")
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Failed, "result", "failed")
+	counter(to, "tls_handshakes_total", handshakesHelp, handshakes.Skipped, "result", "skipped")
+	for why, n := range ended {
+		counter(to, "connections_ended_total", endsHelp, n, "why", why)
 	}
 }
 

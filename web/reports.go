@@ -19,7 +19,7 @@ import (
 
 const (
 	programHeader = "Doozer-Program" // the sender of a watch, as in "shop[311]@web7"
-	mirrorsHeader = "Doozer-Mirrors" // which watches of a stream feed mirrors: see parseMirrors
+	mirrorsHeader = "Doozer-Mirrors" // the list of a stream's watches that feed mirrors: see parseMirrors
 	streamHeader  = "Doozer-Stream"  // in the response: the token by which reports name the stream
 )
 

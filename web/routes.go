@@ -27,61 +27,7 @@ func (s *Server) addRoutes() {
 	}
 	add("GET /events", (*request).serveEvents)
 
-	for _, route := range []struct {
-		pattern string
-		verb    proto.Request_Verb // the sender needs the access level of this verb
-		serve   endpoint
-	}{
-		// Only requests with ?verbose get here; route answers the others.
-		{"GET /readyz", proto.Request_STATUS, (*request).serveReady},
-		{"GET /metrics", proto.Request_STATUS, requireFigures(s.metricsHandler())},
-		{"GET /v1/cluster", proto.Request_STATUS, withoutQuery((*request).serveCluster)},
-		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
-		{"GET /v1/stats", proto.Request_STATUS, withoutQuery((*request).serveStats)},
-		{"GET /v1/openapi.json", proto.Request_GET, withoutQuery(assetEndpoint("openapi.json"))},
-		{"GET /v1/clients", proto.Request_CLIENTS, (*request).serveClients},
-		{"GET /v1/access", proto.Request_GET, (*request).serveAccess},
-		{"GET /v1/rules", proto.Request_RULES, withoutQuery((*request).serveRules)},
-
-		{"GET /v1/files/{path...}", proto.Request_GET, (*request).getFile},
-		{"PUT /v1/files/{path...}", proto.Request_SET, (*request).writeFile},
-		{"DELETE /v1/files/{path...}", proto.Request_DEL, (*request).writeFile},
-		{"POST /v1/txn", proto.Request_TXN, (*request).serveTxn},
-		{"GET /v1/stamp", proto.Request_REV, withoutQuery((*request).serveStamp)},
-		{"GET /v1/walk", proto.Request_WALK, (*request).serveWalk},
-		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
-		{"POST /v1/watches", proto.Request_WATCH, withoutQuery((*request).serveWatches)},
-		// This route needs write access, since it lists only the followers of what the sender may write.
-		{"GET /v1/watchers", proto.Request_DEL, (*request).serveWatchers},
-		{"POST /v1/reports", proto.Request_REPORT, withoutQuery((*request).serveReports)},
-		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
-		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
-		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
-		// This route needs write access. Its verb is DEL because SET would also allow a request body.
-		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan},
-		{"GET /v1/deletion-plan", proto.Request_WALK, (*request).serveDeletionPlan},
-		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
-		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
-		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
-		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
-		{"GET /v1/instances", proto.Request_WALK, (*request).listInstances},
-		{"PUT /v1/instances/{path...}", proto.Request_SET, (*request).registerInstance},
-		// The verb is DEL because SET would also allow a request body.
-		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstances},
-		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstances},
-		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
-
-		{"GET /v1/sessions", proto.Request_WALK, (*request).listSessions},
-		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},
-		{"PUT /v1/sessions/{session}", proto.Request_CHECKIN, (*request).renewSession},
-		{"DELETE /v1/sessions/{session}", proto.Request_CHECKIN, (*request).endSession},
-		{"GET /v1/locks/{path...}", proto.Request_GET, (*request).getLock},
-		{"POST /v1/locks/{path...}", proto.Request_ESET, (*request).takeLock},
-		{"DELETE /v1/locks/{path...}", proto.Request_DEL, (*request).releaseLock},
-		{"GET /v1/elections/{path...}", proto.Request_GET, (*request).getElection},
-		{"POST /v1/elections/{path...}", proto.Request_ESET, (*request).campaign},
-		{"DELETE /v1/elections/{path...}", proto.Request_DEL, (*request).releaseLock},
-	} {
+	for _, route := range s.apiRoutes() {
 		add(route.pattern, requireVerb(route.verb, savingRevision(route.pattern, route.serve)))
 	}
 
@@ -175,5 +121,67 @@ func assetEndpoint(name string) endpoint {
 	return func(rq *request) error {
 		rq.w.Header().Set("Cache-Control", "no-cache")
 		return rq.sendBytes(body, kind, etag)
+	}
+}
+
+// apiRoute is an endpoint that needs a permission.
+type apiRoute struct {
+	pattern string
+	verb    proto.Request_Verb // the sender needs the access level of this verb
+	serve   endpoint
+}
+
+// apiRoutes returns the endpoints of the HTTP API.
+func (s *Server) apiRoutes() []apiRoute {
+	return []apiRoute{
+		// Only requests with ?verbose get here; route answers the others.
+		{"GET /readyz", proto.Request_STATUS, (*request).serveReady},
+		{"GET /metrics", proto.Request_STATUS, requireFigures(s.metricsHandler())},
+		{"GET /v1/cluster", proto.Request_STATUS, withoutQuery((*request).serveCluster)},
+		{"GET /v1/health", proto.Request_STATUS, withoutQuery((*request).serveHealth)},
+		{"GET /v1/stats", proto.Request_STATUS, withoutQuery((*request).serveStats)},
+		{"GET /v1/openapi.json", proto.Request_GET, withoutQuery(assetEndpoint("openapi.json"))},
+		{"GET /v1/clients", proto.Request_CLIENTS, (*request).serveClients},
+		{"GET /v1/access", proto.Request_GET, (*request).serveAccess},
+		{"GET /v1/rules", proto.Request_RULES, withoutQuery((*request).serveRules)},
+
+		{"GET /v1/files/{path...}", proto.Request_GET, (*request).getFile},
+		{"PUT /v1/files/{path...}", proto.Request_SET, (*request).writeFile},
+		{"DELETE /v1/files/{path...}", proto.Request_DEL, (*request).writeFile},
+		{"POST /v1/txn", proto.Request_TXN, (*request).serveTxn},
+		{"GET /v1/stamp", proto.Request_REV, withoutQuery((*request).serveStamp)},
+		{"GET /v1/walk", proto.Request_WALK, (*request).serveWalk},
+		{"GET /v1/watch", proto.Request_WATCH, (*request).serveWatch},
+		{"POST /v1/watches", proto.Request_WATCH, withoutQuery((*request).serveWatches)},
+		// This route needs write access, since it lists only the followers of what the sender may write.
+		{"GET /v1/watchers", proto.Request_DEL, (*request).serveWatchers},
+		{"POST /v1/reports", proto.Request_REPORT, withoutQuery((*request).serveReports)},
+		{"GET /v1/changes", proto.Request_WATCH, (*request).serveChanges},
+		{"GET /v1/last-change", proto.Request_WALK, (*request).serveLastChange},
+		{"GET /v1/undo-plan", proto.Request_WALK, (*request).serveUndoPlan},
+		// This route needs write access. Its verb is DEL because SET would also allow a request body.
+		{"GET /v1/transfer-plan", proto.Request_DEL, (*request).serveTransferPlan},
+		{"GET /v1/deletion-plan", proto.Request_WALK, (*request).serveDeletionPlan},
+		{"GET /v1/search", proto.Request_WALK, (*request).serveSearch},
+		{"GET /v1/export", proto.Request_WALK, (*request).serveExport},
+		{"POST /v1/check-edit", proto.Request_SET, (*request).serveCheckEdit},
+		{"GET /v1/services", proto.Request_WALK, (*request).serveServices},
+		{"GET /v1/instances", proto.Request_WALK, (*request).listInstances},
+		{"PUT /v1/instances/{path...}", proto.Request_SET, (*request).registerInstance},
+		// The verb is DEL because SET would also allow a request body.
+		{"POST /v1/drains/{path...}", proto.Request_DEL, (*request).drainInstances},
+		{"DELETE /v1/drains/{path...}", proto.Request_DEL, (*request).undrainInstances},
+		{"GET /v1/prometheus-sd", proto.Request_WALK, (*request).servePrometheusSD},
+
+		{"GET /v1/sessions", proto.Request_WALK, (*request).listSessions},
+		{"POST /v1/sessions", proto.Request_CHECKIN, (*request).beginSession},
+		{"PUT /v1/sessions/{session}", proto.Request_CHECKIN, (*request).renewSession},
+		{"DELETE /v1/sessions/{session}", proto.Request_CHECKIN, (*request).endSession},
+		{"GET /v1/locks/{path...}", proto.Request_GET, (*request).getLock},
+		{"POST /v1/locks/{path...}", proto.Request_ESET, (*request).takeLock},
+		{"DELETE /v1/locks/{path...}", proto.Request_DEL, (*request).releaseLock},
+		{"GET /v1/elections/{path...}", proto.Request_GET, (*request).getElection},
+		{"POST /v1/elections/{path...}", proto.Request_ESET, (*request).campaign},
+		{"DELETE /v1/elections/{path...}", proto.Request_DEL, (*request).releaseLock},
 	}
 }

@@ -15,7 +15,7 @@ import (
 // names of its first domain. The names of the others are aliases, which cost nothing until a client asks for
 // them: see service.alias.
 type domain struct {
-	origin string // in lower case, with a final dot
+	origin string // the domain's name in lower case, with a final dot
 	// datacenters is nil for a domain with Doozer's names. Otherwise the domain has Consul's names, which
 	// may contain one of these labels.
 	datacenters []string

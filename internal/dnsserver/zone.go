@@ -33,7 +33,7 @@ var errServiceName = errors.New("the service's name is not a valid DNS label")
 // not grow with the others.
 type zone struct {
 	domains []domain // in the order in which they are searched for a name
-	origin  string   // that of domains[0], whose names the services store
+	origin  string   // the name of domains[0]; each service stores its DNS names in that domain
 	// isIncomplete is set while services may lack instances whose servers run: see services.IsRelisting.
 	isIncomplete bool
 	first        int64           // the revision with which the incomplete cluster began

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ha/doozer/internal/meta/watchers"
 	"github.com/ha/doozer/proto"
 )
 
@@ -73,17 +74,14 @@ func (r *Registry) endedPlainRows(after time.Time, rev int64, follows func(*Foll
 		return nil
 	}
 
-	type key struct{ program, addr, user, glob string }
-	listed := map[key]bool{}
+	listed := map[watchers.Identity]bool{}
 	for _, w := range open {
-		if w.Mirror == "" {
-			listed[key{w.Program, w.Addr, w.User, w.Glob}] = true
-		}
+		listed[watchers.IdentityOf(w)] = true
 	}
 	for _, d := range ended {
 		w := d.follower.row()
-		if k := (key{w.Program, w.Addr, w.User, w.Glob}); !listed[k] {
-			listed[k], rows = true, append(rows, w)
+		if id := watchers.IdentityOf(w); !listed[id] {
+			listed[id], rows = true, append(rows, w)
 		}
 	}
 	return rows

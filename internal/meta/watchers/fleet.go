@@ -143,12 +143,12 @@ func hasOtherNode(list, earlier []*proto.SilentNode) bool {
 
 // withVanished adds to a list the followers that only an earlier list has, which is elapsed older.
 func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*proto.Watcher {
-	listed := make(map[identity]bool, len(list))
+	listed := make(map[Identity]bool, len(list))
 	for _, w := range list {
-		listed[identityOf(w)] = true
+		listed[IdentityOf(w)] = true
 	}
 	for _, w := range earlier {
-		if listed[identityOf(w)] {
+		if listed[IdentityOf(w)] {
 			continue
 		}
 		if w.Mirror == "" {
@@ -167,19 +167,19 @@ func withVanished(list, earlier []*proto.Watcher, elapsed time.Duration) []*prot
 	return list
 }
 
-// identity is the same for all watches that have fed one mirror, and for one program's plain watches of a glob.
-type identity struct{ user, mirror, glob, program, addr string }
+// Identity is the same for all watches that have fed one mirror, and for one program's plain watches of a glob.
+type Identity struct{ user, mirror, glob, program, addr string }
 
-// identityOf returns the identity of a row. Over HTTP, ids differ only among the mirrors of one glob. Over
+// IdentityOf returns the identity of a row. Over HTTP, ids differ only among the mirrors of one glob. Over
 // TCP, a mirror can change its glob, as a template does that needs further files.
-func identityOf(w *proto.Watcher) identity {
+func IdentityOf(w *proto.Watcher) Identity {
 	switch {
 	case w.Mirror == "":
-		return identity{user: w.User, glob: w.Glob, program: w.Program, addr: w.Addr}
+		return Identity{user: w.User, glob: w.Glob, program: w.Program, addr: w.Addr}
 	case w.Port == "tcp":
-		return identity{user: w.User, mirror: w.Mirror}
+		return Identity{user: w.User, mirror: w.Mirror}
 	}
-	return identity{user: w.User, mirror: w.Mirror, glob: w.Glob}
+	return Identity{user: w.User, mirror: w.Mirror, glob: w.Glob}
 }
 
 // newFleet returns the fleet of a list. Its silent nodes have had at least the time waited to answer.
@@ -209,14 +209,14 @@ func newFleet(list *proto.Watchers, waited time.Duration) *Fleet {
 // Merge keeps one row for each mirror in the rows of all nodes. A mirror that has changed its node or its watch
 // can have several. The row of its youngest watch tells its state. Merge reuses the slice.
 func Merge(rows []*proto.Watcher) []*proto.Watcher {
-	merged, index := rows[:0], make(map[identity]int, len(rows))
+	merged, index := rows[:0], make(map[Identity]int, len(rows))
 	for _, w := range rows {
-		i, isKnown := index[identityOf(w)]
+		i, isKnown := index[IdentityOf(w)]
 		switch {
 		case w.Mirror == "":
 			merged = append(merged, w)
 		case !isKnown:
-			index[identityOf(w)] = len(merged)
+			index[IdentityOf(w)] = len(merged)
 			merged = append(merged, w)
 		case supersedes(w, merged[i]):
 			merged[i] = w

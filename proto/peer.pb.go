@@ -100,7 +100,7 @@ type Hello struct {
 	Offer           *Offer                 `protobuf:"bytes,19,opt,name=offer,proto3" json:"offer,omitempty"`                                               // in answers: what a node without a tree has to know to recover the cluster
 	Offered         bool                   `protobuf:"varint,20,opt,name=offered,proto3" json:"offered,omitempty"`                                          // the snapshot is to have the state in the offer of the other node
 	Tree            string                 `protobuf:"bytes,21,opt,name=tree,proto3" json:"tree,omitempty"`                                                 // the id of the sender's cluster, if recovery is on there: nodes of two successors do not link
-	// While the secret for writes is being set or replaced: see doc/security.md.
+	// While the secret for writes is being set or replaced: see doc/by-hand.md.
 	Proofs        [][]byte   `protobuf:"bytes,23,rep,name=proofs,proto3" json:"proofs,omitempty"`                                     // further proofs, by newer secrets than that of proof
 	OfferedNonce  []byte     `protobuf:"bytes,24,opt,name=offered_nonce,json=offeredNonce,proto3" json:"offered_nonce,omitempty"`     // takes the place of nonce if the sender also accepts nodes without a secret
 	SecretChanges bool       `protobuf:"varint,25,opt,name=secret_changes,json=secretChanges,proto3" json:"secret_changes,omitempty"` // in answers: the sender also accepts nodes that do not know the new secret

@@ -18,7 +18,7 @@ const (
 
 // indexPath is the page that puts the other pages in order. Each of its sections is a part of the manual, with
 // a table row for each page. The rows of the tutorial begin with a number.
-const indexPath = "doc/README.md"
+const indexPath = manualFolder + "README.md"
 
 // indexRow matches a table row, and captures its number, if any, and its next two cells.
 var indexRow = lazy.Regexp(`(?m)^\|(?: (\d+) \|)?([^|\n]*)\|([^|\n]*)`)

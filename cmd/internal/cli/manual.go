@@ -12,6 +12,9 @@ import (
 	"github.com/ha/doozer/internal/text/lazy"
 )
 
+// manualFolder is the place of Program.Manual in the repository.
+const manualFolder = "doc/"
+
 var (
 	// pageAddress matches a page and its section, as links, messages and alerts name them.
 	pageAddress = lazy.Regexp(`^(?:.*doc/|(?:\.\./)+)?([^#]+\.md)(?:#(.*))?$`)
@@ -33,7 +36,7 @@ func (p *Program) readPages() (pages []page, err error) {
 			return err
 		}
 		text, err := fs.ReadFile(p.Manual, name)
-		pages = append(pages, page{"doc/" + name, string(text)})
+		pages = append(pages, page{manualFolder + name, string(text)})
 		return err
 	})
 	if err != nil {
@@ -64,7 +67,7 @@ func (p *Program) printPage(out io.Writer, name, anchor string) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(pages, func(page page) bool { return strings.TrimPrefix(page.path, "doc/") == name })
+	i := slices.IndexFunc(pages, func(page page) bool { return strings.TrimPrefix(page.path, manualFolder) == name })
 	if i < 0 {
 		return Usagef("the manual has no page %.80q (%s help %s lists them)", name, p.Name, manualTopic)
 	}

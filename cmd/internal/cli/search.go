@@ -151,7 +151,7 @@ func (p *Program) searchManual(q query) (found []match, err error) {
 
 // searchPage returns the sections of a page that match. The first section stands for the page.
 func (q query) searchPage(e entry) (found []match) {
-	name := strings.TrimSuffix(strings.TrimPrefix(e.path, "doc/"), ".md")
+	name := strings.TrimSuffix(strings.TrimPrefix(e.path, manualFolder), ".md")
 	isBackground := strings.HasPrefix(name, "dev/") || name == "CHANGELOG"
 	var enclosing []string // the headings, from the page's title downwards
 	for _, s := range splitSections(visibleText(e.text)) {

@@ -100,8 +100,7 @@ func withoutCode(text string) string {
 	return strings.Join(lines, "")
 }
 
-// anchors returns the anchors of a page's headings, as GitHub derives them, and the former ones in
-// the line below a heading.
+// anchors returns the anchors of a page's headings, as GitHub derives them.
 func anchors(text string) map[string]bool {
 	found := map[string]bool{}
 	heading := regexp.MustCompile(`(?m)^#+ +(.*)$`)
@@ -109,11 +108,6 @@ func anchors(text string) map[string]bool {
 	for _, m := range heading.FindAllStringSubmatch(withoutCode(text), -1) {
 		name := left.ReplaceAllString(strings.ToLower(m[1]), "")
 		found[strings.ReplaceAll(name, " ", "-")] = true
-	}
-	for _, m := range regexp.MustCompile(`(?m)^#+ .*\n(<a id=".*"></a>)$`).FindAllStringSubmatch(text, -1) {
-		for _, id := range regexp.MustCompile(`<a id="(.*?)"></a>`).FindAllStringSubmatch(m[1], -1) {
-			found[id[1]] = true
-		}
 	}
 	return found
 }

@@ -249,4 +249,3 @@ func (r *starvedRun) startFront(g *group, addrs []string) (front string, err err
 		return err == nil && nc.Close() == nil
 	})
 }
-

@@ -9,7 +9,7 @@ import (
 )
 
 // Only the events from the start of the quota count, and a loss just after its end.
-func TestStarvedSummary(t *testing.T) {
+func TestStarvedTable(t *testing.T) {
 	a, b := new(goHolder), new(goHolder)
 	r := &starvedRun{bench: &bench{quota: usualQuota}, holders: []fmt.Stringer{a, b}}
 	a.noteEvent(lostEvent + heldEvent + "1\n")
@@ -24,8 +24,7 @@ func TestStarvedSummary(t *testing.T) {
 
 	figures := &table{columns: []string{starvedTitle, doozerColumn}}
 	r.addFigures(figures.column(1))
-	page, _, _ := publishInCopy(t, starvedSection, figures)
-	require.Contains(t, page, formatRow(starvedLostRow, "2")+formatRow(starvedFailedRow, "1")+
+	require.Contains(t, figures.String(), formatRow(starvedLostRow, "2")+formatRow(starvedFailedRow, "1")+
 		formatRow(starvedCallsRow, "3")+formatRow(starvedMedianRow, "200")+
 		formatRow(smallerQuotaRow, "2")+formatRow(starvedLostRow+withSmallerQuota, "3"))
 }

@@ -47,12 +47,11 @@ func TestValuesAreIncompressible(t *testing.T) {
 	assert.T(t, packed.Len() >= 10*fillSize, packed.Len())
 }
 
-func TestValuesSummaryCountsAllProcesses(t *testing.T) {
+func TestValuesTableCountsAllProcesses(t *testing.T) {
 	figures, row := &table{columns: []string{secureTitle, doozerColumn, etcdColumn}}, afterFill+restedSuffix
 	resident := func(_ int, u usage) float64 { return float64(u.resident) }
 	usageByRole{{resident: 100}, {resident: 20}, {resident: 3}}.record(figures.column(1), row, resident)
 	usageByRole{{resident: 99}}.record(figures.column(2), row, resident)
 	require.Contains(t, figures.String(), row+": gateways | 3 | - |")
-	page, _, _ := publishInCopy(t, valuesSection, figures)
-	require.Contains(t, page, row+" | 123 | 99 |")
+	require.Contains(t, figures.String(), row+" | 123 | 99 |")
 }

@@ -53,10 +53,12 @@ func bootHosts(t *testing.T, n int, debs []string) hosts {
 // try runs a line as the operator types it. The test does the work of ssh and sudo.
 func (h hosts) try(line string) (string, error) {
 	line = strings.ReplaceAll(line, "~", home)
-	remote := regexp.MustCompile(`^ssh (\S+) sudo (.*) <(\S+)$`).FindStringSubmatch(line)
+	remote := regexp.MustCompile(`^ssh (\S+) sudo (.*?)(?: <(\S+))?$`).FindStringSubmatch(line)
 	if remote != nil {
 		cmd := h.at[remote[1]].command("sh", "-c", "umask 077; "+remote[2])
-		cmd.Stdin = strings.NewReader(h.at[firstHost].mustRun("cat", home+"/"+remote[3]))
+		if input := remote[3]; input != "" {
+			cmd.Stdin = strings.NewReader(h.at[firstHost].mustRun("cat", home+"/"+input))
+		}
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
@@ -123,11 +125,15 @@ func (h hosts) checkSecondRun(t *testing.T, lines []string) {
 	assert.Equal(t, first, state())
 }
 
-// The guide leads from the installed package to a user's first write in at most 8 commands.
+// The guide leads from the installed package to a user's first write in at most 8 commands. The two
+// lessons after the guide work on its cluster.
 func TestSetupUnderSystemd(t *testing.T) {
 	t.Parallel()
 	h := bootHosts(t, 4, debsIn(t, *packages, "doozer"))
 	h.at["10.0.0.2"].mustRun("ip", "addr", "add", "10.0.0.22/24", "dev", "lan")
+	for _, addr := range nodeHosts {
+		h.at[addr].mustRun("systemctl", "start", "systemd-journald") // for the audit log
+	}
 	lines := guideCommands(t, "Start", "The backup")
 	assert.T(t, len(lines) <= 8, lines)
 	for _, line := range lines {
@@ -151,16 +157,20 @@ func TestSetupUnderSystemd(t *testing.T) {
 	h.expect(true, "sudo . /etc/doozer/secrets; curl -sS -u :$DOOZER_METRICS_SECRET --cacert web.client "+
 		"https://10.0.0.3:8080/metrics | grep certificate", "doozerd_certificate_expires_seconds")
 
+	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
+	h.expect(true, guideCommands(t, "The backup", "Automate the setup")[0], "has the tree on disk")
+	assert.T(t, !strings.Contains(h.at["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
+	h.expect(true, "ssh 10.0.0.4 sudo doozer get /web/greeting", "hello")
+
+	h.typeLesson(t, "security.md")
+	h.typeLesson(t, "operations.md")
+	h.checkBackupMetrics(t)
+
 	node := h.at[firstHost].show("MainPID")
 	h.expect(false, "doozerd join prod.cluster", "use sudo")
 	h.expect(true, "sudo doozerd join prod.cluster", "nothing has changed")
 	h.expect(true, "sudo echo loglevel = warn >>prod.cluster; doozerd join prod.cluster", "after a restart")
 	assert.Equal(t, node+" UnitFileState=enabled", h.at[firstHost].show("MainPID,UnitFileState"))
-
-	h.expect(false, "ssh 10.0.0.4 sudo doozerd join - <prod.cluster", "none of the addresses")
-	h.expect(true, guideCommands(t, "The backup", "Automate the setup")[0], "has the tree on disk")
-	assert.T(t, !strings.Contains(h.at["10.0.0.4"].mustRun("grep", "-r", "BEGIN", "/etc/doozer"), "KEY"))
-	h.expect(true, "ssh 10.0.0.4 sudo doozer get /web/greeting <prod.cluster", "hello")
 	h.checkDailyChanges(t)
 
 	for _, signal := range []string{"STOP", "KILL"} { // all nodes lose their memory together

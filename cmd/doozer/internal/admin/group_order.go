@@ -140,16 +140,24 @@ func findOrdered(ctx context.Context, inv *subcmd.Invocation, users []*rights.Us
 }
 
 // placeGroup carries out "user join -at": it moves one of the user's groups to a position, from 1. The flag asks for
-// the permissions of that order, so placeGroup fails unless the groups add up to the same ones.
-func placeGroup(ctx context.Context, inv *subcmd.Invocation, u *rights.User, group string, place int) error {
-	if place < 1 || place > len(u.Groups) {
-		return cli.Usagef("invalid -at %d for the groups of %s: use a position from 1 to %d", place, u.Name, len(u.Groups))
+// the permissions of that order, so placeGroup fails unless the groups add up to the same ones, or the user's stored
+// file still lets the order decide.
+func placeGroup(ctx context.Context, inv *subcmd.Invocation, u *rights.User, stored []byte, group string, place int) error {
+	others := slices.DeleteFunc(slices.Clone(u.Groups), func(g string) bool { return g == group })
+	if place < 1 || place > len(others)+1 {
+		return cli.Usagef("invalid -at %d for the groups of %s: use a position from 1 to %d", place, u.Name, len(others)+1)
 	}
-	u.Groups = slices.Insert(slices.DeleteFunc(u.Groups, func(g string) bool { return g == group }), place-1, group)
+	u.Groups = slices.Insert(others, place-1, group)
 
 	groups, err := readConcerned(ctx, inv, nil)
 	if err != nil {
 		return err
+	}
+	if groups[u.Name], err = rights.Parse(u.Name, stored); err != nil {
+		return err
+	}
+	if newOrderCheck(groups).keepsOrder(u.Name) {
+		return nil
 	}
 	const advice = "groups add up, and have no order: leave out -at"
 	switch found, complete := groups.orderDifferences(u); {

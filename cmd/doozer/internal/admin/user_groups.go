@@ -52,7 +52,7 @@ func (c *userChange) changeGroup(ctx context.Context, group string, names []stri
 		}
 		u.SetEnd(group, until)
 		if c.place != 0 {
-			if err := placeGroup(ctx, c.inv, u, group, c.place); err != nil {
+			if err := placeGroup(ctx, c.inv, u, oldText, group, c.place); err != nil {
 				return err
 			}
 		}

@@ -74,7 +74,7 @@ func TestChartHasSickMember(t *testing.T) {
 	assert.Equal(t, 4, strings.Count(chart, `class="doozer"`))
 }
 
-func TestAppendixDescribesEachAilment(t *testing.T) {
+func TestPublishedAilmentsAreDescribed(t *testing.T) {
 	appendix := readText(t, realPages().appendixPath())
 	for _, a := range allAilments() {
 		if a.label != "" {

@@ -34,7 +34,7 @@ func (b *bench) summaries() []summary {
 }
 
 // commitSuffix matches the commit after a release's number. Only the appendix has it.
-var commitSuffix = regexp.MustCompile(` \(commit \w+\)`)
+var commitSuffix = regexp.MustCompile(` \(commit \w+\)|\+\d+\.g[^\s,]+`)
 
 // summaryFooter returns the line below a summary. It repeats a warning of the full table.
 func (p published) summaryFooter(name string) string {

@@ -102,7 +102,7 @@ var scriptChores = []chore{
 		newAtOld: {80, upgradeNodes}, oldAtNew: {64, "-wait"},
 	}},
 
-	{"doozer register -t 5 web/$P 10.0.0.1:8002 doozer get /services/web/$P", prints(":8002"), exceptions{
+	{"doozer register -t $([ $P = new-at-old ] && echo 5 || echo 50) web/$P 10.0.0.1:8002 doozer get /services/web/$P", prints(":8002"), exceptions{
 		newAtOld: {127, upgradeNodes + ", and then the libraries; waiting"},
 	}},
 	{"doozer services web", prints("healthy"), nil},

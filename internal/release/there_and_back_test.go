@@ -249,7 +249,7 @@ func (h hosts) rollBusy(t *testing.T, programs []busyProgram) (release string) {
 }
 
 // checkRegistrations checks that each program and each "doozer register" is listed, and was never unlisted.
-// Those of this release are listed as soon as there is a new node.
+// The registrations of this release are listed as soon as there is a new node.
 func (h hosts) checkRegistrations(t *testing.T, programs []busyProgram) {
 	names := []string{"register-old", "register-new"}
 	for _, p := range programs {

@@ -110,15 +110,16 @@ func (p *Program) listPages(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("\"%s help <page>\" prints a page of the manual, and <page>#<heading> a section.\n", p.Name)
+	var text strings.Builder
+	fmt.Fprintf(&text, "\"%s help <page>\" prints a page of the manual, and <page>#<heading> a section.\n", p.Name)
 	for _, part := range readIndex(pages) {
 		var items []Item
 		for _, e := range part.entries {
 			items = append(items, Item{e.path, e.label()})
 		}
-		text += "\n" + part.title + ":\n" + formatColumns(items)
+		fmt.Fprintf(&text, "\n%s:\n%s", part.title, formatColumns(items))
 	}
-	_, err = io.WriteString(out, text)
+	_, err = io.WriteString(out, text.String())
 	return err
 }
 

@@ -36,7 +36,7 @@ type keyword struct {
 // query has the keywords of a search, all of which have to occur.
 type query []keyword
 
-// parseQuery returns the keywords in text. synonyms is that of Program.
+// parseQuery returns the keywords in text. Program.Synonyms describes synonyms.
 func parseQuery(text string, synonyms map[string]string) (q query) {
 	for _, field := range withoutFillers(strings.Fields(strings.ToLower(text))) {
 		words := splitWords(field)
@@ -65,7 +65,7 @@ func splitWords(text string) []string {
 	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
 
-// withoutFillers returns the words that are no fillers, or all words if there are no others.
+// withoutFillers returns the words that are not fillers, or all words if each is a filler.
 func withoutFillers(words []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(words), func(word string) bool { return slices.Contains(fillers, word) })
 	if len(rest) == 0 {

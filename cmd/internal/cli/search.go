@@ -16,7 +16,7 @@ const (
 	shownSections = 10
 )
 
-// The points of a match. A keyword in a heading gets more points than any text, however often that has the keywords.
+// The points of a match. A keyword in a heading gets more points than any number of keywords in a text.
 const (
 	headingPoints  = 1000 // for each keyword in the heading or the name
 	coveragePoints = 500  // for a heading that has nothing but the keywords

@@ -37,7 +37,7 @@ type Change struct {
 	// It is called only if the wait fails.
 	IsRepeat func(context.Context) bool
 
-	isUndoDue bool // see DeferUndo
+	isUndoDue bool // the undo command has to be printed at the end: see DeferUndo
 }
 
 // DeferUndo takes the arguments of "doozer undo" from a verb that would print that command after its writes. The

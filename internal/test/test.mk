@@ -70,7 +70,7 @@ CLIENTS_SHORT := Rules|Timers|Slips|FirstProgram|Package|Discover|FindsCluster|S
 # The stages of the test suite. Parts in quotes share the machine, and the longest begin first. In `make test`, the parts with real
 # processes and leases run one at a time. The long suites have that time only for the clients, whose leases are the shortest.
 # Parts before & get only the processor time that the later stages leave, so they must not need the network.
-PARTS      := compile 'unit sources kubernetes' 'sim mutants &' programs e2e clients
+PARTS      := compile 'unit sim sources mutants kubernetes' programs e2e clients
 LINT_PARTS := compile 'lint lint-modules darwin &'
 LONG_PARTS := race e2e packages browser unit programs gateway kubernetes sim robustness shortchaos modules sources mutants api
 ALL_PARTS  := $(LINT_PARTS) '$(LONG_PARTS)' clients rules etcd-users
